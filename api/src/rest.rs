@@ -34,6 +34,7 @@ mod oidc;
 mod openapi;
 mod options;
 mod overview;
+mod ownership;
 mod page;
 mod permission;
 mod publication;

@@ -11,6 +11,7 @@
 
 pub(crate) mod checkpoint;
 mod file;
+pub(crate) mod former_steps;
 pub(crate) mod intents;
 pub(crate) mod migration;
 pub(crate) mod orphaned;
@@ -36,6 +37,7 @@ use crate::{
     storage::{
         envelope::{MessageEnvelope, ReplayInfo, ReplayOf},
         parked::ParkedRecord,
+        sink_renames::{SinkRenames, readdress},
     },
 };
 
@@ -59,6 +61,15 @@ impl BufferEntry {
             message,
             replay,
         })
+    }
+
+    /// Addresses a replay in the buffer `stream` to the latest IDs of its sinks.
+    pub(crate) fn follow_renames(&mut self, renames: &SinkRenames, stream: &str) {
+        if let Some(replay) = &mut self.replay {
+            readdress(replay.target.sinks_mut(), &mut self.message, |id| {
+                renames.of_replay(id, stream, self.seq)
+            });
+        }
     }
 
     /// Returns the first sequence number that the entry covers. It differs from `seq` for a block.

@@ -83,6 +83,9 @@ pub(crate) const QUARANTINED: &str = "quarantined";
 /// Like [`QUARANTINED`], but for a replayed dead letter, which is already decoded.
 pub(crate) const QUARANTINED_REPLAY: &str = "quarantined_replay";
 
+/// Kind for a sink's output that a fix or a replay has made after the sink had passed the message.
+pub(crate) const REROUTED: &str = "rerouted";
+
 /// Where a message failed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "snake_case", tag = "at", content = "id")]

@@ -61,6 +61,7 @@ mod reload;
 mod reporter;
 mod sequential;
 mod shutdown;
+mod skipping;
 mod stop_conditions;
 mod tables;
 mod unconfirmed;
@@ -96,7 +97,7 @@ use tables::SinkTables;
 
 pub(crate) use consumer::FeedConsumer;
 pub(crate) use flow::FlowControl;
-pub(crate) use keyed::{KeyedDelivery, KeyedSetup};
+pub(crate) use keyed::KeyedSetup;
 pub(crate) use read_ahead::FeedReadAhead;
 pub use reauthenticating::OBJECT_SINK_KIND;
 pub(crate) use shutdown::SinkShutdown;

@@ -13,6 +13,7 @@ mod operator_inputs;
 mod passthrough;
 mod position;
 mod predicate;
+pub(crate) mod routes;
 mod schema_gate;
 mod script;
 mod selection;
@@ -52,8 +53,9 @@ pub(crate) use step::{
     stateful_kind,
 };
 pub use step::{StepTypeInfo, node_types, transformation_type};
-pub use succession::BacklogObstacle;
-pub(crate) use succession::{backlog_obstacle, stranded_lookup};
+pub(crate) use succession::{
+    BacklogObstacle, backlog_obstacle, sinks_after, step_moved_before, stranded_lookup,
+};
 pub(crate) use timestamp::{read_timestamp, timestamp_at};
 
 /// A step's identity, for metrics and display.
@@ -314,6 +316,20 @@ impl CompiledGraph {
         self.topology
             .get(step)
             .map_or_else(SinkSet::default, |step_topology| step_topology.downstream)
+    }
+
+    /// Returns the sinks that a message can reach from where it enters.
+    pub(crate) fn sinks_ahead_of(&self, message: &Message) -> SinkSet {
+        match self.entry_point(message) {
+            None => SinkSet::default(),
+            Some((source, None)) => self.downstream_sinks(source),
+            Some((step, Some(branch))) => self.topology[step]
+                .edges
+                .iter()
+                .filter(|edge| edge.branch == branch)
+                .map(|edge| self.downstream_sinks(edge.to))
+                .fold(SinkSet::default(), SinkSet::union),
+        }
     }
 
     /// Returns whether each step is reachable.

@@ -117,11 +117,14 @@ pub mod internal {
         QueueError, QueueRequest, QueueResponse, ReceiptError, ReceiptUpdate, ReceiveOptions,
         ReceivedMessage, VISIBILITY_MAX,
     };
-    pub use crate::graph::{BacklogObstacle, transformation_type};
+    pub use crate::graph::transformation_type;
     pub use crate::primitives::gates::GatedFormat;
     pub use crate::primitives::limits::EngineLimits;
     pub use crate::runtime::engine::deletion::{
         apply_deletion, begin_incarnation, discard_workflow_data,
+    };
+    pub use crate::runtime::engine::edits::{
+        ProposedEdit, SavedOrders, defer_orders, give_orders, halt_if_superseded, plan_edit,
     };
     pub use crate::runtime::engine::erasure::{ErasureTrimmer, WorkflowDefinitions};
     pub use crate::runtime::engine::repeat::{EarlierRuns, RepeatScope, start_over};
@@ -129,7 +132,6 @@ pub mod internal {
     pub use crate::runtime::engine::take_automatic_replays;
     pub use crate::runtime::engine::unreplicated::unreplicated_data;
     pub use crate::runtime::engine::{allow_formats, engine_with_limits};
-    pub use crate::runtime::engine::{halt_if_superseded, request_backlog_update};
     pub use crate::runtime::outcomes::{run_outcomes, set_run_version, stored_outcomes};
     pub use crate::runtime::pipeline::{
         cutover::{
@@ -143,7 +145,6 @@ pub mod internal {
     };
     pub use crate::storage::epoch::{DEFAULTS_VERSION, defaults_version};
     pub use crate::tables::ended::EndedTables;
-    pub use crate::validation::change::StepChange;
     pub use crate::validation::connection::{apply_connection, check_connection};
     pub use crate::validation::connector::reads_local_input;
     pub use crate::validation::edition::{Edition, UnknownEdition, defaults::EditionChange};

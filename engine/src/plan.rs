@@ -15,6 +15,7 @@ mod lanes;
 mod options;
 mod ordering_key;
 mod released;
+mod released_keys;
 mod report;
 mod retry;
 mod section;

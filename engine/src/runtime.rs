@@ -14,3 +14,4 @@ pub(crate) mod resend_job;
 mod resend_target;
 pub(crate) mod takeover;
 pub(crate) mod totals;
+pub(crate) mod transition;

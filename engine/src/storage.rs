@@ -18,5 +18,6 @@ pub(crate) mod resend_mark;
 pub(crate) mod row_records;
 pub(crate) mod row_schemas;
 pub(crate) mod settled;
+pub(crate) mod sink_renames;
 pub(crate) mod source_position;
 pub(crate) mod wire;

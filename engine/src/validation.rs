@@ -7,7 +7,6 @@
 //! A definition can also be tried without running it: with one message ([`dry_run`]), or with the
 //! tests that it contains ([`workflow_tests`]).
 
-pub(crate) mod change;
 pub(crate) mod connection;
 pub(crate) mod connector;
 mod definition;

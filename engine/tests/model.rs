@@ -15,6 +15,7 @@ mod handover;
 mod join;
 mod json;
 mod limits;
+mod operator;
 mod parking;
 mod per_key;
 mod references;

@@ -27,19 +27,21 @@ async fn messages_skipped_just_before_a_crash_are_not_reported_as_delivered() {
     let unflushed = sink
         .clone()
         .with_capabilities(SinkCapabilities::new().with_deferred_confirmation(never));
-    sink.set_down(true);
-    let crashed = engine(Some(&log))
-        .start(plan_with(&unflushed))
-        .await
-        .unwrap();
-    wait_until("the messages wait", || crashed.status().buffered == 3).await;
+    let first = engine(Some(&log));
+    first.pause_sinks("w", ["out".to_owned()].into());
+    let crashed = first.start(plan_with(&unflushed)).await.unwrap();
+    wait_until("the writer has the messages", || {
+        let status = crashed.status();
+        status.buffered == 3 && status.sinks[0].oldest_ms.is_some()
+    })
+    .await;
     crashed.skip_sink("out", 2);
     wait_until("the skip is applied", || {
         let outcomes = run_outcomes(&crashed, crashed.epoch(), &[1]);
         outcomes[0].sinks[0].outcome == DeliveryOutcome::Skipped
     })
     .await;
-    sink.set_down(false);
+    first.pause_sinks("w", [].into());
     wait_until("the last message is written", || sink.count() == 1).await;
     crashed.abort();
     crashed.ended().await;

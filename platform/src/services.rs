@@ -6,11 +6,11 @@
 //! [`handler`] dispatches requests to them, whether from this node or from a peer.
 
 pub(crate) mod access_policy;
+pub(crate) mod edits;
 pub(crate) mod handler;
 pub(crate) mod history;
 pub(crate) mod jobs;
 pub(crate) mod logs;
-pub(crate) mod plans;
 pub(crate) mod provision;
 pub(crate) mod queues;
 pub(crate) mod retained;

@@ -163,6 +163,15 @@ pub trait Sink: Send {
         Ok(vec![None; messages.len()])
     }
 
+    /// Returns for each message whether the target certainly lacks its [row](Self::identify_rows).
+    #[doc(hidden)]
+    async fn find_missing_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<bool>, ConnectorError> {
+        Ok(vec![false; messages.len()])
+    }
+
     /// Returns once everything written so far has reached the declared durability level.
     async fn flush(&mut self) -> Result<(), ConnectorError>;
 

@@ -87,7 +87,9 @@ pub mod internal {
         },
         registry::audit::{AUDIT_RETENTION, UNCHANGED, allow_audit_reserve, expire_audit_entries},
         registry::audit_kind::AuditKind,
-        registry::backlog_update::{backlog_update, save_for_backlog},
+        registry::backlog_orders::{
+            StoredSinkOrder, VersionOrders, backlog_update, save_with_orders, sink_orders,
+        },
         registry::connection::save_connector,
         registry::lease::{leases_of, workflow_leases},
         registry::named_connection::{

@@ -24,7 +24,7 @@
 mod account;
 pub(crate) mod audit;
 pub(crate) mod audit_kind;
-pub(crate) mod backlog_update;
+pub(crate) mod backlog_orders;
 pub(crate) mod connection;
 mod credentials;
 mod draft;

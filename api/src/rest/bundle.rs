@@ -22,12 +22,12 @@ use super::{
     context::ApiContext,
     error::{conflict, errors_only, invalid, invalid_at, precondition_failed},
     named_connection::definition,
+    ownership,
     request::{ApiRequest, ApiResponse},
     schema::ensure_cluster_support,
     secret, url_paths,
     workflow::{
-        self, backlog::BacklogDecision, edition, redact::may_see_payloads, strip_read_only,
-        workflow_write,
+        self, edit::PlannedEdit, edition, redact::may_see_payloads, strip_read_only, workflow_write,
     },
 };
 use crate::{
@@ -41,6 +41,7 @@ pub(crate) async fn export(
 ) -> Result<ApiResponse, HttpProblem> {
     let mut bundle = context.registry.bundle(request.id()).await?;
     authorize_export(&request, &bundle)?;
+    ownership::mark_shared_parts(&context, request.id(), &mut bundle).await?;
     Edition::move_to_top_level(&mut bundle);
 
     let is_first_edition = Edition::of(&bundle) == Ok(Edition::FIRST);
@@ -196,6 +197,7 @@ pub(super) async fn save(
         _ => Vec::new(),
     };
     super::resources::authorize_workflow(&context, &request, &workflow, "/workflow").await?;
+    ownership::ensure_own_parts(&context, &id, &workflow, BundleRef::from(&bundle)).await?;
     let (mut connections, named) = prepare_parts(&context, &request, operation, bundle).await?;
     let mut combined = json!({
         "workflow": workflow,
@@ -208,6 +210,7 @@ pub(super) async fn save(
             schemas.clone()
         },
     });
+    super::dependents::add_saved_parts(&context, &mut combined).await?;
     attach_connections(&context.registry, &mut combined).await?;
     context.platform.cluster.wait_for_new_members().await;
     let errors = errors_only(context.platform.workflows.validate(&combined));
@@ -233,16 +236,15 @@ pub(super) async fn save(
     // validation.
     let scopes = &request.caller()?.scopes;
     connections.retain(|part| scopes.authorize_object("change", &part.key).is_ok());
-    let backlog = BacklogDecision::for_edit(&context, &request, &id, &write, &connections).await?;
+    let edit = PlannedEdit::for_write(&context, &request, &id, &write, &connections).await?;
     // Save atomically, because a partial import is worse than none.
-    backlog
-        .save(&context, &id, write, connections)
+    edit.save(&context, &id, write, connections)
         .await
         .map_err(|error| match operation {
             BundleOperation::Update => precondition_failed(error),
             BundleOperation::Import | BundleOperation::Create => error.into(),
         })?;
-    let response = backlog.respond(&context, &request, &id).await?;
+    let response = edit.respond(&context, &request, &id).await?;
     if operation == BundleOperation::Update {
         return Ok(response);
     }
@@ -372,9 +374,10 @@ async fn prepare_connections(
             continue;
         };
         for (position, item) in items.into_iter().enumerate() {
-            let Value::Object(document) = item else {
+            let Value::Object(mut document) = item else {
                 continue;
             };
+            document.shift_remove(ownership::SHARED);
             let Some(id) = ConnectorRef::from(&document).id().map(str::to_owned) else {
                 return Err(invalid_at(
                     &format!("/{name}/{position}"),

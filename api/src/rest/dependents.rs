@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use hermod_engine::internal::Edition;
 use hermod_model::document::{BundleRef, ConnectorRef};
 use hermod_storage::{
     ObjectKey, ObjectKind,
@@ -12,7 +13,9 @@ use hermod_storage::{
 use serde_json::{Map, Value};
 
 use super::{
+    connector_kind::CONNECTION_LISTS,
     context::ApiContext,
+    deferred_versions::deferred,
     error::{errors_only, forbidden, invalid},
     request::ApiRequest,
 };
@@ -58,6 +61,10 @@ pub(super) async fn check_change(
             )));
         }
         workflows.extend(context.registry.users_of(key).await?);
+    }
+    // The client has validated these with all its changes, and saves them next.
+    for id in deferred(request) {
+        workflows.remove(id);
     }
     for id in workflows.iter().filter(|id| Some(id.as_str()) != except) {
         let errors = new_errors(context, id, changes).await?;
@@ -125,6 +132,31 @@ pub(super) async fn bundle_with(
     }
     add_referenced(context, &mut bundle, changes).await?;
     Ok(bundle)
+}
+
+/// Adds the saved sources and sinks that a bundle's workflow refers to. Before edition 3, a bundle
+/// defines them all.
+pub(super) async fn add_saved_parts(
+    context: &ApiContext,
+    bundle: &mut Value,
+) -> Result<(), HttpProblem> {
+    let workflow = BundleRef::from(&*bundle).workflow().members();
+    let Some(workflow) = workflow.filter(|it| Edition::of_workflow(it).owns_inline_parts()) else {
+        return Ok(());
+    };
+
+    let saved = context.registry.bundle_of(workflow).await?;
+    for (list, _) in CONNECTION_LISTS {
+        let mut parts = bundle[list].as_array().cloned().unwrap_or_default();
+        for part in saved[list].as_array().into_iter().flatten() {
+            let id = ConnectorRef::from(part).id().unwrap_or_default();
+            if ConnectorRef::find(&parts, id).is_none() {
+                parts.push(part.clone());
+            }
+        }
+        bundle[list] = parts.into();
+    }
+    Ok(())
 }
 
 /// Adds the group members and named connections that a bundle's sources and sinks refer to.

@@ -53,6 +53,7 @@ const MAX_PATH_PARAM_BYTES: usize = 100;
 
 /// Maximum length of a string query parameter, in characters.
 const MAX_QUERY_VALUE_CHARS: usize = 200;
+pub(super) const MAX_QUERY_LIST_BYTES: usize = 4000;
 
 /// Responses report the age of their data once it is at least this stale.
 const STALE_THRESHOLD: Duration = Duration::from_secs(2);
@@ -369,6 +370,7 @@ fn parse_query(route: &ApiRoute, query: &str) -> Result<BTreeMap<String, String>
             ParameterKind::Text => {
                 value.chars().count() <= MAX_QUERY_VALUE_CHARS && !value.contains('\0')
             }
+            ParameterKind::List => value.len() <= MAX_QUERY_LIST_BYTES && !value.contains('\0'),
             ParameterKind::Choice(choices) => choices.contains(&&*value),
             ParameterKind::Flag => value == "true" || value == "false",
             ParameterKind::Number(min, max) => {

@@ -175,6 +175,9 @@ fn parameters(route: &ApiRoute) -> Value {
 fn parameter_schema(parameter: &QueryParameter) -> Value {
     match parameter.kind {
         ParameterKind::Text => json!({"type": "string", "maxLength": 200}),
+        ParameterKind::List => {
+            json!({"type": "string", "maxLength": super::middleware::MAX_QUERY_LIST_BYTES})
+        }
         ParameterKind::Choice(choices) => json!({"type": "string", "enum": choices}),
         ParameterKind::Flag => json!({"type": "boolean"}),
         ParameterKind::Number(min, max) => {

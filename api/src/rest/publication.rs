@@ -28,8 +28,8 @@ use super::{
     resources, secret,
     workflow::{
         self,
-        backlog::{BacklogDecision, BacklogOptions},
         checks::{bundle_findings, reject_errors},
+        edit::{PlannedEdit, requested_orders},
     },
 };
 use crate::{
@@ -72,8 +72,8 @@ pub(crate) async fn publish(
 
     let publication = Publication::prepare(&context, &request, body.document).await?;
     let id = publication.id.clone();
-    let backlog = publication.save(body.base_version).await?;
-    backlog.respond(&context, &request, &id).await
+    let edit = publication.save(body.base_version).await?;
+    edit.respond(&context, &request, &id).await
 }
 
 pub(crate) async fn preview(
@@ -82,15 +82,11 @@ pub(crate) async fn preview(
 ) -> Result<ApiResponse, HttpProblem> {
     let body: DraftBody = request.body()?;
     let publication = Publication::prepare(&context, &request, body.document).await?;
-    let decision = BacklogDecision::new(
-        &context,
-        request.id(),
-        &publication.bundle,
-        BacklogOptions::default(),
-    )
-    .await?;
+    let orders = requested_orders(&request)?;
+    let edit = PlannedEdit::new(&context, request.id(), &publication.bundle, orders).await;
     Ok(ApiResponse::json(&PublishPreview {
-        backlog: decision.effect,
+        backlog: edit.plan.backlog.clone(),
+        plan: edit.plan,
     }))
 }
 
@@ -318,7 +314,7 @@ impl<'a> Publication<'a> {
     }
 
     /// Saves everything in one transaction, unless the workflow has moved on from `base_version`.
-    async fn save(self, base_version: Option<u64>) -> Result<BacklogDecision, HttpProblem> {
+    async fn save(self, base_version: Option<u64>) -> Result<PlannedEdit, HttpProblem> {
         let context = self.context;
         let precondition = self.precondition(base_version).await?;
         reject_errors(self.findings())?;
@@ -342,13 +338,12 @@ impl<'a> Publication<'a> {
             .into_iter()
             .map(|(_, write)| write)
             .collect();
-        let backlog =
-            BacklogDecision::for_edit(context, self.request, &self.id, &write, &connectors).await?;
-        backlog
-            .save(context, &self.id, write, connectors)
+        let edit =
+            PlannedEdit::for_write(context, self.request, &self.id, &write, &connectors).await?;
+        edit.save(context, &self.id, write, connectors)
             .await
             .map_err(precondition_failed)?;
-        Ok(backlog)
+        Ok(edit)
     }
 
     async fn precondition(

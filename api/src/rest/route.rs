@@ -17,6 +17,8 @@ use crate::http::problem::HttpProblem;
 pub(crate) enum ParameterKind {
     /// A string of up to 200 characters.
     Text,
+    /// Items that are separated by commas.
+    List,
     /// An integer in the given inclusive range.
     Number(u64, u64),
     /// `true` or `false`.

@@ -25,14 +25,14 @@ use super::{
         ActionPreview, AnyObject, AuditPage, BacklogListResponse, BundleDraft, BundleView,
         ConnectionDraft, ConnectionUsage, ConnectionView, ConnectorListResponse,
         CreatedTokenResponse, CurrentUserView, DeclareLostRequest, DependentWorkflows,
-        DocumentText, DraftBody, DraftSummary, DraftView, FavoritesView, InitialSetupRequest,
-        LogLinesResponse, LoginRequest, NamedConnectionDraft, NamedConnectionView, NewToken,
-        NewUser, NotificationTestResponse, OverviewResponse, PagedList, PasswordChange,
-        PasswordConfirmation, PasswordReset, PublishPreview, RecoveryCodesResponse,
-        RegisterWorkerRequest, RollbackPreview, RollbackRequest, RolledBackWorkflow,
-        SaveSettingRequest, SchemaDraft, SchemaSettings, SchemaVersionView, SchemaView,
-        SessionView, SettingView, SetupState, SilenceAlertRequest, TagCounts, TokenView,
-        TrimAuditRequest, TrimAuditResponse, TwoFactorCodeRequest, TwoFactorEnrollment,
+        DocumentText, DraftBody, DraftSummary, DraftView, EditPlan, FavoritesView,
+        InitialSetupRequest, LogLinesResponse, LoginRequest, NamedConnectionDraft,
+        NamedConnectionView, NewToken, NewUser, NotificationTestResponse, OverviewResponse,
+        PagedList, PasswordChange, PasswordConfirmation, PasswordReset, PublishPreview,
+        RecoveryCodesResponse, RegisterWorkerRequest, RollbackPreview, RollbackRequest,
+        RolledBackWorkflow, SaveSettingRequest, SchemaDraft, SchemaSettings, SchemaVersionView,
+        SchemaView, SessionView, SettingView, SetupState, SilenceAlertRequest, TagCounts,
+        TokenView, TrimAuditRequest, TrimAuditResponse, TwoFactorCodeRequest, TwoFactorEnrollment,
         TwoFactorStatus, UnpagedList, UploadList, UploadedFile, UserChange, UserView,
         ValidationResponse, WorkerView, WorkflowDraft, WorkflowPage, WorkflowStatusView,
         WorkflowVersionView, WorkflowView,
@@ -302,6 +302,22 @@ const APPLY_TO_BACKLOG: QueryParameter = flag(
     "apply_to_backlog",
     "Whether the new steps also apply to the undelivered messages",
 );
+const SINK_ORDERS: &[QueryParameter] = &[
+    QueryParameter {
+        kind: ParameterKind::List,
+        ..text(
+            "discard_backlog",
+            "The removed sinks and stateful steps whose undelivered messages are discarded, separated by commas",
+        )
+    },
+    QueryParameter {
+        kind: ParameterKind::List,
+        ..text(
+            "rename_sink",
+            "The removed sinks whose backlogs new ones take over, as `old=new` and separated by commas",
+        )
+    },
+];
 const ALL_NODES: QueryParameter = flag(
     "all_nodes",
     "Whether to include the log lines of the other nodes, as `workflow` does",
@@ -324,18 +340,21 @@ fn workflows() -> Vec<ApiRoute> {
         route(post("/api/workflows/trace"), "traceMessage", EDITOR, "Traces a message through a saved or unsaved workflow, without writing anything", json::<WorkflowTraceView>(), by!(trace::trace))
             .body::<TraceRequest>(),
         route(post("/api/workflows/import"), "importBundle", EDITOR, "Imports a bundle atomically, leaving the workflow stopped", created::<WorkflowView>(), by!(bundle::import))
-            .body::<BundleDraft>().or_short_form(by!(short_form::import)).query(&[REPLACE, APPLY_TO_BACKLOG]).etag().errors(&[404, 409]),
+            .body::<BundleDraft>().or_short_form(by!(short_form::import)).query(&[REPLACE, APPLY_TO_BACKLOG]).query(SINK_ORDERS).etag().errors(&[404, 409]),
         route(get("/api/workflows/{id}"), "getWorkflow", VIEWER, "Returns a workflow", json::<WorkflowView>(), by!(workflow::read)).etag(),
         route(put("/api/workflows/{id}"), "updateWorkflow", EDITOR, "Saves a new version of a workflow", json::<WorkflowView>(), by!(workflow::update))
-            .body::<WorkflowDraft>().or_short_form(by!(short_form::update)).query(&[MESSAGE, APPLY_TO_BACKLOG]).if_match().etag().errors(&[409]),
+            .body::<WorkflowDraft>().or_short_form(by!(short_form::update)).query(&[MESSAGE, APPLY_TO_BACKLOG]).query(SINK_ORDERS).if_match().etag().errors(&[409]),
         route(delete("/api/workflows/{id}"), "deleteWorkflow", EDITOR, "Deletes a stopped workflow", NO_CONTENT, by!(workflow::delete))
             .query(&[DISCARD]).if_match().errors(&[409]),
         route(get("/api/workflows/{id}/versions"), "listVersions", VIEWER, "Lists the retained versions of a workflow, newest first", json::<UnpagedList<WorkflowVersionView>>(), by!(workflow::version::list)),
         route(get("/api/workflows/{id}/versions/{version}"), "getVersion", VIEWER, "Returns a version of a workflow, with its sources and sinks", json::<WorkflowVersionView>(), by!(workflow::version::read)),
-        route(get("/api/workflows/{id}/rollback/{version}"), "previewRollback", EDITOR, "Returns what a rollback would change in sources, sinks and connections, and which secrets it needs", json::<RollbackPreview>(), by!(workflow::rollback::preview)).errors(&[409]),
+        route(get("/api/workflows/{id}/rollback/{version}"), "previewRollback", EDITOR, "Returns what a rollback would change in sources, sinks and connections, and which secrets it needs", json::<RollbackPreview>(), by!(workflow::rollback::preview))
+            .query(&[APPLY_TO_BACKLOG, flag("with_refusal", "Whether to return a refusal in `plan`, instead of failing")]).query(SINK_ORDERS).errors(&[409]),
         route(post("/api/workflows/{id}/rollback/{version}"), "rollBack", EDITOR, "Rolls back by saving an earlier version as a new one, with its sources and sinks", json::<RolledBackWorkflow>(), by!(workflow::rollback::roll_back))
-            .optional_body::<RollbackRequest>().if_match().etag().errors(&[409, 422]),
-        route(post("/api/workflows/{id}/apply-to-backlog"), "applyToBacklog", EDITOR, "Applies the current steps to the undelivered messages, as a new version", json::<WorkflowView>(), by!(workflow::backlog::apply))
+            .optional_body::<RollbackRequest>().query(SINK_ORDERS).if_match().etag().errors(&[409, 422]),
+        route(post("/api/workflows/{id}/plan"), "planEdit", EDITOR, "Returns what saving a bundle would do to the undelivered messages, or why it would be refused", json::<EditPlan>(), by!(workflow::edit::preview))
+            .body::<BundleDraft>().or_short_form(by!(short_form::plan)).query(&[APPLY_TO_BACKLOG]).query(SINK_ORDERS),
+        route(post("/api/workflows/{id}/apply-to-backlog"), "applyToBacklog", EDITOR, "Applies the current steps to the undelivered messages, as a new version", json::<WorkflowView>(), by!(workflow::edit::apply_to_backlog))
             .etag().errors(&[409]),
         route(get("/api/workflows/{id}/preview"), "previewAction", EDITOR, "Returns what an action would do, or why it is not possible", json::<ActionPreview>(), by!(workflow::effects::preview))
             .query(&[workflow::effects::ACTION, text("sink", "Only the effects on this sink and on the workflow")]),
@@ -519,10 +538,10 @@ fn drafts() -> Vec<ApiRoute> {
         route(post("/api/workflows/{id}/draft/validate"), "validateDraft", EDITOR, "Validates a draft with its `sources` and `sinks`; masked secrets are taken from the stored draft", json::<ValidationResponse>(), by!(publication::validate))
             .body::<DraftBody>().errors(&[409]),
         route(post("/api/workflows/{id}/draft/preview"), "previewDraft", EDITOR, "Returns what publishing a draft would do to the backlog", json::<PublishPreview>(), by!(publication::preview))
-            .body::<DraftBody>().errors(&[409]),
+            .body::<DraftBody>().query(&[APPLY_TO_BACKLOG]).query(SINK_ORDERS).errors(&[409]),
         route(post("/api/workflows/{id}/draft/publish"), "publishDraft", EDITOR, "Saves a draft as the workflow's next version, atomically with its `sources` and `sinks`: one with an \
          `etag` is updated, and one without is created under a free ID", json::<WorkflowView>(), by!(publication::publish))
-            .body::<DraftBody>().query(&[MESSAGE, APPLY_TO_BACKLOG]).etag().errors(&[409, 412]),
+            .body::<DraftBody>().query(&[MESSAGE, APPLY_TO_BACKLOG]).query(SINK_ORDERS).etag().errors(&[409, 412]),
         route(get("/api/workflows/{id}/drafts"), "listOthersDrafts", EDITOR, "Lists other users' drafts of a workflow", json::<UnpagedList<DraftSummary>>(), by!(draft::others)),
     ]
 }

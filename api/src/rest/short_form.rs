@@ -66,6 +66,19 @@ pub(crate) async fn validate(
     Ok(workflow::validation_response(diagnostics))
 }
 
+pub(crate) async fn plan(
+    context: Arc<ApiContext>,
+    mut request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let Expansion {
+        origins, errors, ..
+    } = expand(&context, &mut request);
+    workflow::checks::reject_errors(errors)?;
+    workflow::edit::preview(context, request)
+        .await
+        .map_err(|problem| problem.map_errors(|errors| relocate(errors, &origins)))
+}
+
 async fn save(
     context: Arc<ApiContext>,
     mut request: ApiRequest,

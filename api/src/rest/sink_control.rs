@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use hermod_model::resources::SinkOrder;
 use hermod_storage::internal::AuditKind;
 use hermod_storage::registry::RegistryEntity;
 use hermod_storage::{
@@ -109,6 +110,35 @@ async fn set_paused(
     Err(super::error::conflict(message))
 }
 
+/// Pauses each sink that is about to take over from a paused one.
+pub(super) async fn pause_successors(
+    context: &ApiContext,
+    workflow: &str,
+    orders: &[SinkOrder],
+    audit: &AuditAction,
+) -> Result<(), RegistryError> {
+    let name = format!("{PAUSED_SINKS_KEY_PREFIX}{workflow}");
+    let Some(current) = context.registry.latest(ObjectKind::Setting, &name).await? else {
+        return Ok(());
+    };
+
+    let before = current.setting().cloned().unwrap_or_default();
+    let mut sinks = before.clone();
+    for order in orders {
+        if let Some((successor, pause)) = order.successor.as_ref().zip(before.get(&order.sink)) {
+            sinks[successor] = pause.clone();
+        }
+    }
+    if sinks != before {
+        let precondition = ObjectPrecondition::Version(current.version);
+        context
+            .registry
+            .save_setting(&name, &sinks, precondition, audit)
+            .await?;
+    }
+    Ok(())
+}
+
 /// Clears the paused sinks of a deleted workflow.
 pub(super) async fn clear_paused(context: &ApiContext, workflow: &str, audit: &AuditAction) {
     let name = format!("{PAUSED_SINKS_KEY_PREFIX}{workflow}");
@@ -129,8 +159,18 @@ async fn send_command(
     action: AuditKind,
     command: &SinkControlCommand,
 ) -> Result<ApiResponse, HttpProblem> {
-    ensure_sink_exists(context, request).await?;
     let sink = request.path_param("sink");
+    if let Err(missing) = ensure_sink_exists(context, request).await {
+        // It may be a stateful step, or a sink that only the running version has.
+        let status = context.platform.workflows.status(request.id()).await?;
+        if !status
+            .iter()
+            .flat_map(|status| &status.sinks)
+            .any(|it| it.id == sink)
+        {
+            return Err(missing);
+        }
+    }
     let audit = request.audit(action).with("sink", sink);
     let audit = match command {
         SinkControlCommand::Skip(until) => audit.with("until", *until),

@@ -1,8 +1,8 @@
 //! Handlers for workflows: documents, versions, starting and stopping, and status.
 
-pub(super) mod backlog;
 pub(super) mod buffer;
 pub(super) mod checks;
+pub(super) mod edit;
 pub(super) mod edition;
 pub(super) mod effects;
 mod health;
@@ -56,8 +56,9 @@ use checks::{
 };
 
 /// Fields that the API adds to responses and ignores in requests.
-const READ_ONLY_FIELDS: [&str; 13] = [
+const READ_ONLY_FIELDS: [&str; 14] = [
     "backlog",
+    "plan",
     "rollback",
     "etag",
     "created_at",
@@ -196,6 +197,7 @@ impl WorkflowViewContext {
             status,
             metadata: metadata(entity),
             backlog: None,
+            plan: None,
         };
         WithDocument { document, view }
     }
@@ -293,12 +295,11 @@ pub(crate) async fn update(
     let _claim = validate_and_claim(&context, &request, &document).await?;
     let precondition = rebase_precondition(&context.registry, &id, request.precondition()).await?;
     let write = workflow_write(&request, document, precondition, AuditKind::WorkflowUpdate);
-    let backlog = backlog::BacklogDecision::for_edit(&context, &request, &id, &write, &[]).await?;
-    backlog
-        .save(&context, &id, write, Vec::new())
+    let edit = edit::PlannedEdit::for_write(&context, &request, &id, &write, &[]).await?;
+    edit.save(&context, &id, write, Vec::new())
         .await
         .map_err(precondition_failed)?;
-    backlog.respond(&context, &request, &id).await
+    edit.respond(&context, &request, &id).await
 }
 
 pub(crate) async fn delete(
@@ -486,6 +487,7 @@ pub(super) async fn diagnose(
         };
         let mut bundle = request.body;
         BundleRef::set_connections(&mut bundle, named.documents);
+        super::dependents::add_saved_parts(context, &mut bundle).await?;
         hermod_storage::internal::attach_connections(&context.registry, &mut bundle).await?;
 
         let complete = BundleRef::from(&bundle);

@@ -65,6 +65,13 @@ impl Sink for MysqlSink {
         self.0.identify_rows(messages).await
     }
 
+    async fn find_missing_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<bool>, ConnectorError> {
+        self.0.find_missing_rows(messages).await
+    }
+
     async fn flush(&mut self) -> Result<(), ConnectorError> {
         self.0.flush().await
     }

@@ -16,8 +16,10 @@ use hermod_wal::{AppendTicket, Batch, LogReadLimit, ReadVisibility, Seq, StreamI
 use crate::storage::{
     block,
     envelope::{self, ReplayOf, RowSchemaEncoding},
+    keys,
     log::{DataLog, LogError},
     row_schemas::BufferRowSchemas,
+    sink_renames::SinkRenames,
     source_position,
 };
 
@@ -28,6 +30,7 @@ pub(crate) struct FileBuffer {
     name: Text,
     stream: StreamId,
     row_schemas: Arc<BufferRowSchemas>,
+    renames: Arc<SinkRenames>,
     // 0 until the first message arrives.
     newest_ms: AtomicI64,
     /// The replays among the parked records that are being delivered, which the stream may no longer
@@ -38,7 +41,9 @@ pub(crate) struct FileBuffer {
 impl FileBuffer {
     pub(crate) fn new(log: DataLog, name: Text, stream: StreamId) -> Self {
         let row_schemas = Arc::new(BufferRowSchemas::new(log.log().clone(), name.clone()));
+        let workflow = keys::scope_of(&name).unwrap_or_default();
         Self {
+            renames: Arc::new(SinkRenames::read(log.log(), workflow)),
             log,
             name,
             stream,
@@ -46,6 +51,10 @@ impl FileBuffer {
             newest_ms: AtomicI64::new(0),
             parked_replays: Mutex::default(),
         }
+    }
+
+    pub(crate) fn renames(&self) -> &SinkRenames {
+        &self.renames
     }
 
     pub(crate) fn name(&self) -> &Text {

@@ -216,6 +216,7 @@ fn registers(log: &Log, scope: &str) -> Vec<String> {
         keys::epoch(scope),
         keys::key_history(scope),
         keys::backlog_update(scope),
+        keys::followed_order(scope),
         keys::level(scope),
         keys::pending_replays(scope),
         keys::replayed(scope),
@@ -229,6 +230,7 @@ fn registers(log: &Log, scope: &str) -> Vec<String> {
         .collect();
     let prefixes = [
         keys::cursors(scope),
+        keys::former_steps(scope),
         keys::graphs(scope),
         keys::held_by(scope, ""),
         keys::outcomes(scope, ""),

@@ -16,7 +16,6 @@ mod tests;
 mod upstream;
 
 use std::{
-    collections::BTreeMap,
     mem,
     ops::Range,
     sync::{Mutex, MutexGuard, PoisonError},
@@ -32,6 +31,7 @@ use skips::SkipStore;
 
 pub(crate) use entries::{SeqBits, SinkEvidence, insert_seq};
 pub(crate) use run::{RunRecord, RunSink};
+pub(crate) use skips::load as stored_skips;
 pub(crate) use stored::LedgerUpdate;
 
 /// Maximum number of runs that are remembered.
@@ -130,14 +130,6 @@ impl OutcomeLedger {
         match &self.skips {
             Some(skips) => skips.store(sink, until).await,
             None => Ok(()),
-        }
-    }
-
-    /// Returns where each sink's latest skip in a buffer ends.
-    pub(crate) fn stored_skips(scope: &str, buffer: &WorkflowBuffer) -> BTreeMap<Text, u64> {
-        match buffer {
-            WorkflowBuffer::File(file) => skips::load(file.log(), scope, file.name()),
-            WorkflowBuffer::Ring(_) => BTreeMap::new(),
         }
     }
 

@@ -10,13 +10,10 @@ use hermod_sdk::{Message, Text};
 use hermod_wal::Batch;
 
 use super::{DeadLetter, DeadLetterQueue, marks::MARKS_PER_CHUNK};
-use crate::storage::{keys, log::LogError};
+use crate::storage::{keys, log::LogError, sink_renames::NEWER_ROW_MARK};
 
 /// Kind for a message that was not written, and whose row has a newer message.
 pub(crate) const OVERTAKEN: &str = "overtaken";
-
-/// Starts the metadata key of a mark. The ID of the sink follows.
-const MARK_PREFIX: &str = "_hermod_newer_row/";
 
 /// What a replay does if its row has been written again since the message failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -35,7 +32,7 @@ impl NewerRowPolicy {
         let (_, value) = message
             .metadata
             .iter()
-            .find(|(key, _)| key.strip_prefix(MARK_PREFIX) == Some(sink))?;
+            .find(|(key, _)| key.strip_prefix(NEWER_ROW_MARK) == Some(sink))?;
         Some(match &**value {
             "overwrite" => Self::Overwrite,
             _ => Self::Keep,
@@ -47,7 +44,9 @@ impl NewerRowPolicy {
             Self::Keep => "keep",
             Self::Overwrite => "overwrite",
         };
-        message.metadata.set(format!("{MARK_PREFIX}{sink}"), value);
+        message
+            .metadata
+            .set(format!("{NEWER_ROW_MARK}{sink}"), value);
     }
 
     /// Returns the metadata keys of a message's marks, for all sinks.
@@ -56,7 +55,7 @@ impl NewerRowPolicy {
             .metadata
             .iter()
             .map(|(key, _)| key)
-            .filter(|key| key.starts_with(MARK_PREFIX))
+            .filter(|key| key.starts_with(NEWER_ROW_MARK))
     }
 }
 

@@ -17,6 +17,7 @@ use crate::{
     storage::{
         envelope::{self, MessageEnvelope, ReplayOf, ReplayTarget},
         keys, parked,
+        sink_renames::{SinkRenames, readdress},
     },
 };
 
@@ -75,8 +76,10 @@ impl DeadLetterQueue {
             return Ok(());
         };
 
+        let renames = SinkRenames::read(log, &self.workflow);
         for info in parked::streams(log, &name) {
-            let target = ReplayTarget::Sinks(vec![parked::sink_of(&info).into()]);
+            let sink = renames.of_parked(parked::sink_of(&info));
+            let target = ReplayTarget::Sinks(vec![sink.to_owned().into()]);
             let parked = ParkedStream::new(log, &info);
             let mut next = parked.partition_point(|seq| seq < range.start)?;
             while let Some((position, records)) = parked.read_undamaged(next, READ_LIMIT)?
@@ -108,11 +111,14 @@ impl DeadLetterQueue {
             for record in records {
                 // A replay carries its row schema, so it needs no lookup.
                 if let Ok(MessageEnvelope {
-                    message,
-                    replay: Some(replay),
+                    mut message,
+                    replay: Some(mut replay),
                 }) = envelope::decode(&record.payload, &|_| None)
                     && let Some(origin) = replay.origin
                 {
+                    readdress(replay.target.sinks_mut(), &mut message, |id| {
+                        renames.of_replay(id, &name, record.seq.0)
+                    });
                     visit(origin, record.seq.0, &replay.target, &message);
                 }
             }

@@ -7,7 +7,7 @@ use super::{
     DeadLetter, DeadLetterEntry, DeadLetterError, DeadLetterQueue, corrupt_error, kept::KeptIndex,
     marks::MarkReader,
 };
-use crate::storage::{keys, wire::WireError};
+use crate::storage::{keys, sink_renames::SinkRenames, wire::WireError};
 
 /// An encoded dead letter.
 pub(super) struct StoredDeadLetter {
@@ -32,10 +32,12 @@ impl DeadLetterQueue {
         decode: fn(&Bytes) -> Result<DeadLetterEntry, WireError>,
     ) -> Result<Vec<DeadLetter>, DeadLetterError> {
         let mut states = MarkReader::new(self.log.log(), &self.workflow);
+        let renames = SinkRenames::read(self.log.log(), &self.workflow);
         let mut dead_letters = Vec::new();
         for StoredDeadLetter { number, record } in self.read_stored(from, limit)? {
             match decode(&record) {
-                Ok(entry) => {
+                Ok(mut entry) => {
+                    entry.follow_renames(&renames);
                     dead_letters.push(entry.into_dead_letter(number, states.state(number)));
                 }
                 Err(error) if dead_letters.is_empty() => return Err(corrupt_error(number, &error)),

@@ -18,6 +18,7 @@ use hermod_sdk::{Message, Text};
 use super::{DeadLetter, DeadLetterOrigin, DeadLetterState};
 use crate::storage::{
     envelope::{self, ReplayOf, RowSchemaEncoding},
+    sink_renames::{SinkRenames, readdress},
     wire::{WireError, WireFieldReader, put_bytes},
 };
 
@@ -51,6 +52,19 @@ pub(crate) struct DeadLetterEntry {
 }
 
 impl DeadLetterEntry {
+    /// Gives a renamed sink its latest ID.
+    pub(super) fn follow_renames(&mut self, renames: &SinkRenames) {
+        let time_ms = self.time_ms;
+        let latest_id = |id: &str| renames.of_dead_letter(id, time_ms);
+
+        readdress(&mut self.sinks, &mut self.message, latest_id);
+        if let DeadLetterOrigin::Sink(sink) = &mut self.origin
+            && let Some(latest) = latest_id(sink)
+        {
+            *sink = latest.clone();
+        }
+    }
+
     pub(super) fn into_dead_letter(self, seq: u64, state: DeadLetterState) -> DeadLetter {
         let Self {
             message,

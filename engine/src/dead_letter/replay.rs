@@ -15,9 +15,12 @@ use crate::storage::{
 };
 
 impl DeadLetter {
-    /// Replaces the payload, if one is given. The rest of the message is unchanged.
-    pub(crate) fn with_payload(mut self, payload: Option<Bytes>) -> Self {
+    /// Replaces the payload for a replay, if one is given. The rest of the message is unchanged.
+    fn with_payload(mut self, payload: Option<Bytes>) -> Self {
         if let Some(payload) = payload {
+            if matches!(self.origin, DeadLetterOrigin::Node(_)) {
+                self.sinks.push(ReplayTarget::EDITED.into());
+            }
             self.message.payload = payload.into();
         }
         self

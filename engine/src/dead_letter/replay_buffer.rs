@@ -14,7 +14,7 @@ use super::{DeadLetter, DeadLetterError};
 use crate::{
     buffer::orphaned::{self, stream_of},
     plan::AcknowledgmentLevel,
-    storage::{cursor::StoredCursor, keys, log::LogError},
+    storage::{cursor::StoredCursor, envelope::ReplayTarget, keys, log::LogError},
 };
 
 /// Instance name prefix of buffers that contain only replayed dead letters.
@@ -97,6 +97,12 @@ impl ReplayBuffer {
         ensure_sinks_exist(dead_letters, |sink| registers.contains(sink))
     }
 
+    /// Returns whether a scope is that of a buffer with only replayed dead letters.
+    pub(crate) fn has_only_replays(scope: &str) -> bool {
+        let instance = scope.split_once('~').map(|(_, instance)| instance);
+        instance.is_some_and(|instance| instance.starts_with(REPLAY_INSTANCE_PREFIX))
+    }
+
     fn is_orphaned(&self) -> bool {
         self.scope.contains('~')
     }
@@ -138,6 +144,7 @@ impl ReplayBuffer {
         let sinks: BTreeSet<&Text> = dead_letters
             .iter()
             .flat_map(|dead_letter| &dead_letter.sinks)
+            .filter(|sink| ***sink != *ReplayTarget::EDITED)
             .collect();
         for sink in sinks {
             let key = keys::cursor(&self.scope, sink);

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::{
     block_queue::BlockQueue,
-    dispatcher::{CHUNK_LIMIT, SinkWork, TransactionBoundaries},
+    dispatcher::{CHUNK_LIMIT, SinkFeed, SinkWork, TransactionBoundaries},
     input::WriterInput,
     pending_batch::{BatchBoundary, boundary_between, is_within_message, split_index},
 };
@@ -92,6 +92,14 @@ impl SinkBatcher {
     /// Sets the maximum number of messages per batch.
     pub(super) fn resize(&mut self, messages_max: usize) {
         self.messages_max = messages_max.max(1);
+    }
+
+    /// Returns the sink's own feed. It may be read only directly after a [restart](Self::restart).
+    pub(super) fn feed(&mut self) -> Option<&mut SinkFeed> {
+        match &mut self.feed {
+            WriterInput::Whole(feed) => Some(feed),
+            WriterInput::ReadAhead(_) => None,
+        }
     }
 
     /// Rewinds to `cursor`, so that everything from there on is delivered again.

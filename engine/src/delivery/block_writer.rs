@@ -35,7 +35,7 @@ impl BlockWriter {
         let oldest_ms = Some(first.message.ingest_time_ms);
         delivery.reporter.set_oldest_in_flight(oldest_ms);
 
-        let is_probe = delivery.flow.admit().await.is_some();
+        let is_probe = delivery.flow.admit(first.seq).await.is_some();
         if is_probe || committed.is_active() || needs_rows(delivery, first.seq) {
             preloads.cancel().await;
             window.reset();

@@ -13,7 +13,7 @@ pub(super) struct SinkControls {
     /// All messages below this sequence number are skipped.
     skip_until: AtomicU64,
     retry_requested: Notify,
-    /// Counts the requests to retry, and is also notified when the sink is paused or resumed.
+    /// Counts the requests to retry, and is also notified when the sink is paused, resumed or skipped.
     changes: watch::Sender<u64>,
 }
 
@@ -59,6 +59,13 @@ impl SinkControls {
     /// Skips all messages below `until`.
     pub(super) fn skip(&self, until: u64) {
         self.skip_until.fetch_max(until, Relaxed);
+        self.changes.send_modify(|_| {});
+    }
+
+    pub(super) async fn wait_until_skipped(&self, seq: u64) {
+        let mut changes = self.changes.subscribe();
+        // The sender lives as long as `self`.
+        drop(changes.wait_for(|_| seq < self.skip_until()).await);
     }
 
     pub(super) fn skip_until(&self) -> u64 {

@@ -14,6 +14,7 @@ mod membership;
 mod prefetch;
 mod preparation;
 mod reauthenticating;
+mod rerouting;
 mod transactions;
 mod versions;
 
@@ -35,6 +36,7 @@ pub(crate) use evaluator::{ChunkEvaluator, EvaluatorContext, ParallelEvaluator};
 pub(crate) use feed::SinkFeed;
 pub(crate) use membership::DispatcherMembership;
 pub(crate) use prefetch::ChunkPrefetcher;
+pub(crate) use rerouting::{BacklogUpdate, Rerouting};
 pub(crate) use transactions::{TransactionBoundaries, TransactionalSources};
 pub(crate) use versions::{GraphVersion, GraphVersions};
 

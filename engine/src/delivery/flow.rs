@@ -161,16 +161,29 @@ impl FlowControl {
         self.controls.skip_until()
     }
 
+    /// Waits until a message is skipped.
+    pub(super) async fn wait_until_skipped(&self, seq: u64) {
+        self.controls.wait_until_skipped(seq).await;
+    }
+
     /// Returns the current maximum number of messages per batch.
     pub(super) fn batch_messages(&self) -> usize {
         self.batch_size.current()
     }
 
-    /// Waits until the sink may be written to. For a probe, returns the permit and the number of
-    /// messages to probe with.
-    pub(super) async fn admit(&self) -> Option<(BreakerProbePermit<'_>, usize)> {
-        self.controls.wait_until_resumed().await;
-        let probe = self.breaker.admit().await?;
+    /// Waits until the sink may be written to, or until the first message to write is skipped. For a
+    /// probe, returns the permit and the number of messages to probe with.
+    pub(super) async fn admit(&self, first_seq: u64) -> Option<(BreakerProbePermit<'_>, usize)> {
+        let admission = async {
+            self.controls.wait_until_resumed().await;
+            self.breaker.admit().await
+        };
+        let probe = tokio::select! {
+            biased;
+            probe = admission => probe?,
+            () = self.wait_until_skipped(first_seq) => return None,
+        };
+
         // A sink that gives up on messages during an outage keeps its batches whole.
         let probe_size = if self.waits_for_recovery {
             self.batch_size.current()

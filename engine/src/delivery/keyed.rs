@@ -103,8 +103,8 @@ pub(crate) struct KeyedSetup {
 }
 
 /// Writes one sink per key.
-pub(crate) struct KeyedDelivery {
-    pub(super) delivery: Arc<SinkDelivery>,
+pub(super) struct KeyedDelivery {
+    delivery: Arc<SinkDelivery>,
     setup: KeyedSetup,
     issuer: Arc<TicketIssuer>,
     scheduler: KeyScheduler,
@@ -132,10 +132,29 @@ enum FeedState {
 }
 
 impl KeyedDelivery {
-    pub(crate) fn new(
+    /// Opens the writers that a sink starts with. Returns `None` if the workflow stops first.
+    pub(super) async fn open_writers(
+        delivery: &SinkDelivery,
+        requests_max: usize,
+    ) -> Result<Option<Vec<Box<dyn Sink>>>, StopReason> {
+        let is_adaptive = delivery.target.factory.terms().requests.is_some();
+        let count = if is_adaptive { 1 } else { requests_max };
+
+        let mut writers = Vec::with_capacity(count);
+        for _ in 0..count {
+            let Some(writer) = delivery.open().await? else {
+                return Ok(None);
+            };
+            writers.push(writer);
+        }
+        Ok(Some(writers))
+    }
+
+    pub(super) fn new(
         delivery: Arc<SinkDelivery>,
         mut setup: KeyedSetup,
         options: &SinkOptions,
+        idle_writers: Vec<Box<dyn Sink>>,
     ) -> Self {
         let requests = delivery.target.factory.terms().requests;
         let scheduling = SchedulerOptions {
@@ -177,7 +196,7 @@ impl KeyedDelivery {
             status: KeyedStatus::new(delivery.clone(), options.rate_limit.is_some()),
             input: FeedState::Open,
             earlier_keys: delivery.progress.earlier_keys(delivery.index),
-            idle_writers: Vec::new(),
+            idle_writers,
             has_seen_keys: false,
             absorbed: 0,
             served: Vec::new(),
@@ -192,19 +211,6 @@ impl KeyedDelivery {
     pub(super) async fn run(mut self, feed: SinkFeed) -> Result<(), StopReason> {
         self.hold_earlier_keys();
         Box::pin(self.parking.restore(self.scheduler.queues_mut())).await?;
-
-        let is_adaptive = self.delivery.target.factory.terms().requests.is_some();
-        let writers = if is_adaptive {
-            1
-        } else {
-            self.scheduler.pool().limit()
-        };
-        for _ in 0..writers {
-            let Some(writer) = self.delivery.open().await? else {
-                return Ok(());
-            };
-            self.idle_writers.push(writer);
-        }
 
         let (feed, read) = FeedRequests::new(feed);
         match self.delivery.target.factory.queue() {
@@ -388,6 +394,7 @@ impl KeyedDelivery {
         }
 
         let mut records = work.records;
+        self.delivery.drop_skipped_records(&mut records).await?;
         let mut until = ProgressMark {
             next: work.next,
             position: work.position,

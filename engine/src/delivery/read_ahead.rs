@@ -58,8 +58,11 @@ impl ReadAheadWriter {
         if self.queue.recv().await.is_none() {
             return Ok(());
         }
+        let Some(sink) = self.delivery.open().await? else {
+            return Ok(());
+        };
         SequentialWriter::new(&self.delivery)
-            .run(WriterInput::ReadAhead(self.queue), None)
+            .run(sink, WriterInput::ReadAhead(self.queue), None)
             .await
     }
 }

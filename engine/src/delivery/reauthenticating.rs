@@ -109,6 +109,14 @@ impl Sink for ReauthenticatingSink {
         self.observe(result)
     }
 
+    async fn find_missing_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<bool>, ConnectorError> {
+        let result = self.current().await?.find_missing_rows(messages).await;
+        self.observe(result)
+    }
+
     async fn flush(&mut self) -> Result<(), ConnectorError> {
         let result = self.current().await?.flush().await;
         self.has_unconfirmed &= result.is_err();

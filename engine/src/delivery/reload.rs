@@ -343,7 +343,11 @@ impl ParkedEvaluator<'_> {
     }
 
     fn due_input(self, record: &ParkedRecord) -> Option<BufferEntry> {
-        BufferEntry::of_parked(record).filter(|_| self.needs_steps(record))
+        let mut entry = BufferEntry::of_parked(record).filter(|_| self.needs_steps(record))?;
+        if let WorkflowBuffer::File(file) = &self.delivery.buffer {
+            entry.follow_renames(file.renames(), file.name());
+        }
+        Some(entry)
     }
 }
 

@@ -10,6 +10,7 @@ use super::{
     input::WriterInput,
     parked::ParkedBacklog,
     pending_batch::{self, PendingBatch},
+    skipping::BacklogSkipper,
     unconfirmed::UnconfirmedWrites,
     writer::{BatchWriteEnd, BatchWriter},
 };
@@ -34,6 +35,7 @@ impl<'a> SequentialWriter<'a> {
     /// Writes until the feed ends, then flushes and closes the sink.
     pub(super) async fn run(
         mut self,
+        mut sink: Box<dyn Sink>,
         feed: WriterInput,
         lot: Option<ParkingLot>,
     ) -> Result<(), StopReason> {
@@ -44,9 +46,6 @@ impl<'a> SequentialWriter<'a> {
         let is_connector = matches!(feed, WriterInput::Whole(_));
         let mut batcher = SinkBatcher::new(feed, &delivery.plan, partial, capabilities);
         loop {
-            let Some(mut sink) = delivery.open().await? else {
-                return Ok(());
-            };
             delivery.reporter.set_error(None);
             if is_connector {
                 delivery.reconcile_offset(&mut *sink).await?;
@@ -60,8 +59,26 @@ impl<'a> SequentialWriter<'a> {
             // Redeliver whatever the sink accepted but never confirmed.
             drop(self.unconfirmed.take_mark());
             drop(sink.close().await);
+            drop(sink);
             let cursors = delivery.progress.cursors();
             batcher.restart(cursors.get(delivery.index).copied().unwrap_or_default());
+
+            let reopened = match batcher.feed() {
+                Some(feed) => {
+                    let lot = None;
+                    let skipper = BacklogSkipper {
+                        delivery,
+                        feed,
+                        lot,
+                    };
+                    skipper.during(delivery.open()).await?
+                }
+                None => delivery.open().await?,
+            };
+            let Some(reopened) = reopened else {
+                return Ok(());
+            };
+            sink = reopened;
         }
     }
 
@@ -141,6 +158,7 @@ impl<'a> SequentialWriter<'a> {
                     continue;
                 }
             };
+            delivery.drop_skipped_records(&mut records).await?;
             let stop_reason = delivery.stops.cut(&mut records);
             delivery.tables.screen(&mut records).await?;
             if let Some(stop_reason) = stop_reason {

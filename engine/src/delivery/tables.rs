@@ -7,6 +7,7 @@ mod failed_rows;
 mod newer_rows;
 mod overtaking;
 mod resent_rows;
+mod row_versions;
 mod screening;
 mod superseded;
 mod tracked_sink;
@@ -21,13 +22,14 @@ use super::{DeliverySetup, dispatcher::EvaluatorContext};
 use crate::{
     buffer::{WorkflowBuffer, progress::DeliveryProgress, table_store::TableStore},
     dead_letter::{DeadLetterEntry, DeadLetterQueue},
-    plan::stores_rows,
+    plan::{follows_row_exits, stores_rows},
     primitives::stop::StopReason,
     tables::{SaveUrgency, is_table_change},
 };
 use newer_rows::NewerRowGuard;
 use overtaking::OvertakingGuard;
 use resent_rows::ResendGuard;
+use row_versions::RowVersionGuard;
 
 const LATE_REPLAY_REASON: &str =
     "a dead letter was replayed after a later change of its row, a truncate or a schema change";
@@ -53,6 +55,7 @@ pub(super) struct SinkTables {
     overtaking: OvertakingGuard,
     newer_rows: NewerRowGuard,
     resends: ResendGuard,
+    row_versions: RowVersionGuard,
 }
 
 impl SinkTables {
@@ -77,9 +80,15 @@ impl SinkTables {
             overtaking: OvertakingGuard::default(),
             newer_rows: NewerRowGuard::default(),
             resends: ResendGuard::new(setup.limits.resend_rows),
+            row_versions: RowVersionGuard::new(setup.limits.resend_rows),
             steps: setup.steps.clone(),
             index: setup.index,
         }
+    }
+
+    /// Returns whether a captured change overwrites what the target has for its row.
+    fn keeps_captured_rows(&self) -> bool {
+        self.stores_rows || self.terms.overwrites_rows || follows_row_exits(&self.terms)
     }
 
     /// I12: a mark is durable before the cursor passes the message that caused it.

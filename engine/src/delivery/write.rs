@@ -118,40 +118,6 @@ impl SinkDelivery {
         Ok(())
     }
 
-    /// Removes the messages that a user chose to skip for this sink, and returns their count (I3:
-    /// deliberate and counted).
-    pub(super) async fn drop_skipped(&self, batch: &mut PendingBatch) -> Result<usize, StopReason> {
-        let skip_until = self.flow.skip_until();
-        let records = batch.records();
-        let records = &records[..records.partition_point(|record| record.seq < skip_until)];
-        if !records.is_empty() {
-            self.progress
-                .outcomes()
-                .begin_skip(&self.id, skip_until)
-                .await
-                .map_err(|error| StopReason::failed(error.to_string()))?;
-        }
-        for record in records {
-            self.progress.exclude(record.seq..record.seq + 1);
-            self.progress
-                .outcomes()
-                .record_skipped(&self.id, record.seq);
-        }
-        if !records.is_empty() {
-            self.tables.record_skipped(records).await?;
-        }
-        let skipped = batch.remove_below(skip_until);
-        if skipped > 0 {
-            self.reporter.skipped.inc_by(skipped as u64);
-            tracing::info!(
-                name: "skipped messages as requested",
-                workflow = %self.workflow, sink = %self.id, messages = skipped,
-                "skipped messages as requested"
-            );
-        }
-        Ok(skipped)
-    }
-
     async fn send(
         &self,
         sink: &mut dyn Sink,
@@ -166,10 +132,13 @@ impl SinkDelivery {
             .begin_write(&batch.records, pending.is_isolated())
             .await;
         self.await_lease().await;
-        let result = match attempt {
-            Some(attempt) => attempt.execute_async(sink.write(&batch)).await,
-            None => sink.write(&batch).await,
+        let write = async {
+            match attempt {
+                Some(attempt) => attempt.execute_async(sink.write(&batch)).await,
+                None => sink.write(&batch).await,
+            }
         };
+        let result = self.unless_skipped(&batch.records, write).await;
         pending.restore(batch);
         result
     }

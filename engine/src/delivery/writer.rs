@@ -92,7 +92,7 @@ impl<'a> BatchWriter<'a> {
                 return Ok(self.end(&batch));
             }
 
-            let probe = delivery.flow.admit().await;
+            let probe = delivery.flow.admit(batch.records()[0].seq).await;
             // Check again, because the sink may have been paused for a long time.
             if delivery.drop_skipped(&mut batch).await? > 0 {
                 continue;
@@ -155,9 +155,12 @@ impl<'a> BatchWriter<'a> {
             && !self.offer_eviction(batch)
         {
             let wait = failure.retry_after.max(self.backoff.next_delay());
-            self.delivery
-                .wait_after(&error.fault, "write", write.started, wait)
-                .await;
+            let delivery = self.delivery;
+            tokio::select! {
+                biased;
+                () = delivery.wait_after(&error.fault, "write", write.started, wait) => {}
+                () = delivery.flow.wait_until_skipped(batch.records()[0].seq) => {}
+            }
         }
     }
 

@@ -115,6 +115,8 @@ pub(crate) enum FailureCause {
     Schema,
     /// The message crashed the process this many times.
     Crashes(u8),
+    /// Nothing has failed: this is the output for a sink that had already passed the message.
+    Rerouted,
 }
 
 /// Calls a step, decoder or encoder. I13: a panic fails only this message.

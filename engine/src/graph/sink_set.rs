@@ -22,6 +22,17 @@ impl SinkSet {
         set
     }
 
+    /// Returns the indexes in ascending order.
+    pub(crate) fn iter(self) -> impl Iterator<Item = usize> {
+        (0..self.capacity()).filter(move |sink| self.contains(*sink))
+    }
+
+    /// Returns those of the sinks that meet a condition.
+    pub(crate) fn filter(self, mut keeps: impl FnMut(usize) -> bool) -> Self {
+        let kept = self.iter().filter(|sink| keeps(*sink));
+        kept.map(Self::of).fold(Self::default(), Self::union)
+    }
+
     /// Adds a sink. An index beyond the maximum is ignored, since no plan has one.
     pub(crate) fn insert(&mut self, sink: usize) {
         if sink < Self::MAX {

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Map, Value};
 
 use super::{lookup_query, stateful_kind};
-use crate::plan::{ExecutionPlan, GraphDocument};
+use crate::plan::{ExecutionPlan, GraphDocument, StepDocument};
 
 /// Why a backlog must keep its steps.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum BacklogObstacle {
+pub(crate) enum BacklogObstacle {
     /// The backlog holds the step's output as well as its input.
     #[error("the stateful step `{0}` differs")]
     StatefulStep(String),
@@ -87,7 +87,46 @@ fn stateful_steps(graph: &GraphDocument) -> BTreeMap<&str, StatefulDefinition<'_
         .collect()
 }
 
-fn sinks_after<'a>(graph: &'a GraphDocument, id: &'a str) -> BTreeSet<&'a str> {
+/// Returns a step that followed a stateful step, and now only precedes it. The messages that the stateful
+/// step has already taken would pass it in neither place.
+pub(crate) fn step_moved_before<'a>(
+    old: &'a GraphDocument,
+    new: &GraphDocument,
+    stateful: &'a str,
+) -> Option<&'a str> {
+    let followed = steps_after(old, stateful);
+    let follows = steps_after(new, stateful);
+    let moved = old
+        .nodes
+        .iter()
+        .filter(|step| followed.contains(step.id.as_str()))
+        .find(|step| {
+            let mut copies = new
+                .nodes
+                .iter()
+                .filter(|it| it.kind == step.kind && it.config == step.config);
+            !copies
+                .clone()
+                .any(|copy| follows.contains(copy.id.as_str()))
+                && copies.any(|copy| {
+                    steps_after(new, &copy.id).contains(stateful) && !precedes(old, copy, stateful)
+                })
+        });
+    moved
+        .filter(|step| step.kind != "sink")
+        .map(|step| step.id.as_str())
+}
+
+/// Returns whether a graph has such a step before another one.
+fn precedes(graph: &GraphDocument, step: &StepDocument, later: &str) -> bool {
+    graph.nodes.iter().any(|it| {
+        it.kind == step.kind
+            && it.config == step.config
+            && steps_after(graph, &it.id).contains(later)
+    })
+}
+
+fn steps_after<'a>(graph: &'a GraphDocument, id: &'a str) -> BTreeSet<&'a str> {
     let mut reached = BTreeSet::new();
     let mut pending = vec![id];
     while let Some(from) = pending.pop() {
@@ -97,7 +136,12 @@ fn sinks_after<'a>(graph: &'a GraphDocument, id: &'a str) -> BTreeSet<&'a str> {
             }
         }
     }
+    reached
+}
 
+/// Returns the sinks that the output of a step can reach.
+pub(crate) fn sinks_after<'a>(graph: &'a GraphDocument, id: &'a str) -> BTreeSet<&'a str> {
+    let reached = steps_after(graph, id);
     graph
         .nodes
         .iter()

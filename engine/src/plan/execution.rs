@@ -34,6 +34,10 @@ pub(crate) struct ExecutionPlan {
 }
 
 impl ExecutionPlan {
+    pub(crate) fn has_sink(&self, id: &str) -> bool {
+        self.sinks.iter().any(|sink| *sink.id == *id)
+    }
+
     /// Returns a sink's options.
     pub(crate) fn options_of(&self, sink: &Text) -> SinkOptions {
         self.sink_options.get(sink).cloned().unwrap_or_default()

@@ -29,6 +29,42 @@ impl GraphDocument {
         }
         Ok(graph)
     }
+
+    /// Returns whether two graphs differ only in the IDs of their edges and of the steps that stand for sinks.
+    pub(crate) fn has_same_steps(&self, other: &Self) -> bool {
+        self.with_canonical_ids() == other.with_canonical_ids()
+    }
+
+    fn with_canonical_ids(&self) -> Self {
+        let mut graph = self.clone();
+        for step in graph.nodes.iter_mut().filter(|step| step.kind == "sink") {
+            let id = format!("/{}", step.ref_id);
+            for edge in graph
+                .edges
+                .iter_mut()
+                .filter(|edge| edge.target_id == step.id)
+            {
+                edge.target_id.clone_from(&id);
+            }
+            step.id = id;
+        }
+        for edge in &mut graph.edges {
+            edge.id.clear();
+        }
+        graph
+    }
+
+    /// Gives the path of one sink to another, which loses any that it had.
+    pub(crate) fn rename_sink(&mut self, from: &str, to: &str) {
+        for step in self.nodes.iter_mut().filter(|step| step.kind == "sink") {
+            if step.ref_id == to {
+                // No sink can have this ID.
+                step.ref_id.push('/');
+            } else if step.ref_id == from {
+                to.clone_into(&mut step.ref_id);
+            }
+        }
+    }
 }
 
 /// A step in the graph.

@@ -13,6 +13,8 @@ pub struct EngineLimits {
     pub parked_keys: usize,
     /// The most rows whose newer messages a resend is compared with. They take about 50 MiB.
     pub resend_rows: usize,
+    /// The most messages that a resend appends at once.
+    pub resend_slice: usize,
     /// The most messages of a queue that are received and not deleted. Their register limits it too.
     pub received_messages: usize,
     /// The size of the register with what a sink has settled ahead of its cursor.
@@ -25,6 +27,7 @@ impl Default for EngineLimits {
     fn default() -> Self {
         Self {
             resend_rows: 1_000_000,
+            resend_slice: 1_000,
             received_messages: usize::MAX,
             lookahead_records: 100_000,
             window_records: 16_384,

@@ -11,6 +11,7 @@ use super::{pipeline::Workflow, resend_target::ResendTargets};
 use crate::{
     buffer::{orphaned::stream_of, seek},
     dead_letter::ReplayBuffer,
+    plan::stores_rows,
     primitives::clock,
     storage::{
         envelope::{self, MessageEnvelope, ReplayInfo, RowSchemaEncoding},
@@ -213,7 +214,14 @@ impl Workflow {
         let Some(replay_buffer) = ReplayBuffer::active(log, self.id()) else {
             return Ok(None);
         };
-        let reader = ResendReader::new(self, log, &replay_buffer, request.clone(), matcher);
+        let reader = ResendReader::new(
+            self,
+            log,
+            &replay_buffer,
+            request.clone(),
+            request.seqs.0,
+            matcher,
+        );
         let read = tokio::task::spawn_blocking(move || reader.read());
         let ResendSlice { replays, next, .. } = read.await.unwrap_or_default();
         if !replays.is_empty() {
@@ -267,8 +275,8 @@ pub(super) async fn finish_resend(
     Ok(())
 }
 
-/// Maximum number of messages and bytes resent per call.
-const RESEND_LIMITS: (usize, usize) = (1_000, 4 << 20);
+/// Maximum number of bytes resent per call.
+const RESEND_BYTES_MAX: usize = 4 << 20;
 
 /// Marks a message, so that it does not overwrite a row whose newer message is not resent (I12).
 fn mark_as_resent(
@@ -294,7 +302,7 @@ fn mark_as_resent(
 #[derive(Default)]
 pub(super) struct ResendSlice {
     pub(super) replays: Vec<(hermod_sdk::Message, ReplayInfo)>,
-    /// Number of replayed dead letters that are meant for none of the sinks.
+    /// Number of replayed or resent messages that are meant for none of the sinks.
     pub(super) left_out: u64,
     /// Where to continue, unless the range has ended.
     pub(super) next: Option<u64>,
@@ -307,6 +315,9 @@ pub(super) struct ResendReader {
     stream: StreamId,
     row_schemas: BufferRowSchemas,
     request: ResendRequest,
+    /// The first sequence number of the whole resend that is still retained.
+    first: u64,
+    messages_max: usize,
     targets: ResendTargets,
     matcher: TextMatcher,
 }
@@ -317,15 +328,30 @@ impl ResendReader {
         log: &Log,
         buffer: &ReplayBuffer,
         request: ResendRequest,
+        first: u64,
         matcher: TextMatcher,
     ) -> Self {
         let runs = workflow.progress().outcomes().runs();
+        let row_sinks = workflow.execution_plan().sinks.iter().filter(|sink| {
+            stores_rows(&*sink.factory)
+                && !sink.factory.terms().keeps_history
+                && sink.factory.terms().requests.is_none()
+        });
+        let retained = log
+            .bounds(buffer.stream())
+            .map_or(0, |bounds| bounds.first.0);
         Self {
             workflow: workflow.id().clone(),
             log: log.clone(),
             stream: buffer.stream(),
             row_schemas: BufferRowSchemas::new(log.clone(), buffer.name().clone()),
-            targets: ResendTargets::new(request.sinks.clone(), runs),
+            targets: ResendTargets::new(
+                request.sinks.clone(),
+                row_sinks.map(|sink| sink.id.clone()).collect(),
+                runs,
+            ),
+            messages_max: workflow.limits().resend_slice,
+            first: first.max(retained),
             request,
             matcher,
         }
@@ -343,16 +369,17 @@ impl ResendReader {
 
         let mut next = bounds.map_or(from, |bounds| from.max(bounds.first.0));
         let mut slice = ResendSlice::default();
+        let mut left_out_replays = 0;
         let mut bytes = 0;
         let mut bytes_scanned = 0;
         while next < until
-            && slice.replays.len() < RESEND_LIMITS.0
-            && bytes < RESEND_LIMITS.1
+            && slice.replays.len() < self.messages_max
+            && bytes < RESEND_BYTES_MAX
             && bytes_scanned < SCAN_BYTES_MAX
         {
             let limit = LogReadLimit {
-                records: ((until - next) as usize).min(RESEND_LIMITS.0 - slice.replays.len()),
-                bytes: RESEND_LIMITS.1,
+                records: ((until - next) as usize).min(self.messages_max - slice.replays.len()),
+                bytes: RESEND_BYTES_MAX,
             };
             let Ok(records) = log.read(*stream, Seq(next), limit, ReadVisibility::Durable) else {
                 next += 1;
@@ -363,7 +390,7 @@ impl ResendReader {
 
             for record in rows.resolve(records, &self.row_schemas) {
                 // The rows of a block are larger than the records that the read has counted.
-                if bytes >= RESEND_LIMITS.1 {
+                if bytes >= RESEND_BYTES_MAX {
                     next = record.seq.0;
                     break;
                 }
@@ -372,8 +399,14 @@ impl ResendReader {
                 else {
                     continue;
                 };
-                let Some(replay) = self.targets.address(record.seq.0, &selected) else {
+                let repeats_selection = ResendMark::of(&selected.message)
+                    .is_some_and(|mark| mark.original >= self.first);
+                let Some(replay) = self
+                    .targets
+                    .address(record.seq.0, &selected, repeats_selection)
+                else {
                     slice.left_out += 1;
+                    left_out_replays += u64::from(!repeats_selection);
                     continue;
                 };
 
@@ -387,10 +420,10 @@ impl ResendReader {
             }
         }
 
-        if slice.left_out > 0 {
+        if left_out_replays > 0 {
             tracing::warn!(
                 name: "a resend left out replayed dead letters",
-                workflow = %self.workflow, replays = slice.left_out, from, until = next,
+                workflow = %self.workflow, replays = left_out_replays, from, until = next,
                 "a resend left out replayed dead letters that belong to other sinks, or whose steps may \
                  have changed; their originals are resent"
             );

@@ -4,6 +4,7 @@ mod buffer_change;
 mod cluster;
 pub(crate) mod dead_letter_compaction;
 pub(crate) mod deletion;
+pub(crate) mod edits;
 pub(crate) mod erasure;
 pub(crate) mod repeat;
 pub(crate) mod salvage;
@@ -25,6 +26,7 @@ use super::{
     options::EngineOptions,
     pipeline::{EngineResources, Pipeline, PipelineShared, Workflow},
     takeover::{self, StartError, WorkflowTakeover},
+    transition::EditOrders,
 };
 use crate::primitives::gates::{FormatGates, GatedFormat};
 use crate::{
@@ -68,9 +70,9 @@ struct EngineInner {
     gauges: Mutex<()>,
     /// Paused sinks, by workflow. A workflow that starts later starts with them paused.
     paused: Mutex<HashMap<Text, BTreeSet<String>>>,
-    /// The backlog update that each workflow starts or has started with, and those for the next
-    /// drains of orphaned buffers.
-    backlog_updates: Mutex<HashMap<Text, u64>>,
+    /// The orders that each workflow starts or has started with, and those for the next drains of
+    /// orphaned buffers.
+    orders: Mutex<HashMap<Text, EditOrders>>,
     /// The deletions that this process has applied, by workflow. Held while one is applied.
     applied_tombstones: tokio::sync::Mutex<HashMap<Text, WorkflowTombstone>>,
 }
@@ -82,23 +84,6 @@ pub fn allow_formats(engine: &Engine, is_allowed: impl Fn(GatedFormat) -> bool) 
     // Otherwise the first workflow starts it.
     if tokio::runtime::Handle::try_current().is_ok() {
         engine.start_dead_letter_compaction();
-    }
-}
-
-/// Has the next start of a workflow or orphaned buffer apply its steps to the backlog, unless an update
-/// with this ID or a higher one has already been applied to it.
-pub fn request_backlog_update(engine: &Engine, scope: &str, id: u64) {
-    engine.backlog_updates().insert(scope.into(), id);
-}
-
-/// Pauses a run's sinks for good if it has started without this backlog update, so that its old
-/// steps deliver only what is in flight. The caller must restart the workflow.
-pub fn halt_if_superseded(engine: &Engine, workflow: &str, update: u64) {
-    // The run is looked up first, because a successor's request precedes the successor.
-    if let Some(running) = engine.workflow(workflow)
-        && engine.backlog_updates().get(workflow) < Some(&update)
-    {
-        running.halt_sinks();
     }
 }
 
@@ -146,7 +131,7 @@ impl Engine {
             exports: Mutex::default(),
             gauges: Mutex::default(),
             paused: Mutex::default(),
-            backlog_updates: Mutex::default(),
+            orders: Mutex::default(),
             applied_tombstones: tokio::sync::Mutex::default(),
         };
         Self {
@@ -212,7 +197,6 @@ impl Engine {
                 .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
             let buffer_sink = plan.buffer_sink();
             self.ensure_not_running(&plan.id)?;
-            self.ensure_ring_hides_nothing(&plan, ownership.as_ref())?;
             let has_store = ownership.is_some();
             let remote_sink = buffer_sink.as_ref().map(|(sink, _)| sink.id.clone());
             let remote_buffer = match buffer_sink {
@@ -281,11 +265,8 @@ impl Engine {
         plan: &ExecutionPlan,
         ownership: Option<&WorkflowOwnership>,
     ) -> Result<takeover::WorkflowTakeover, StartError> {
-        let droppable_sinks = &self.inner.options.drop_removed_sinks;
-        let backlog_update = self.backlog_updates().get(&plan.id).copied().unwrap_or(0);
-
-        let takeover =
-            takeover::take_over(log, plan, droppable_sinks, ownership, backlog_update).await?;
+        let orders = self.orders_for(&plan.id);
+        let takeover = takeover::take_over(log, plan, ownership, &orders).await?;
         state::remove_stale_state(log, &plan.id, &plan.sinks).await?;
         Ok(takeover)
     }
@@ -303,13 +284,7 @@ impl Engine {
             reason,
         };
         let node_log = self.log().ok_or(StartError::NoLog)?;
-        let undelivered = orphaned::undelivered(node_log.log(), workflow);
-        if undelivered > 0 {
-            return Err(unusable(format!(
-                "has {undelivered} undelivered messages; run the workflow with \
-                 `buffer: {{ type: file }}` until they are delivered"
-            )));
-        }
+        self.ensure_local_buffer_drained(node_log.log(), plan)?;
         let dir = node_log
             .log()
             .dir()
@@ -345,22 +320,14 @@ impl Engine {
         epoch: u64,
     ) -> BoxFuture<'a, Result<Workflow, StartError>> {
         Box::pin(async move {
-            let backlog_update = self.backlog_updates().remove(scope).unwrap_or(0);
+            let orders = self.orders_for(scope);
+            self.orders().remove(scope);
             self.ensure_not_running(scope)?;
             let mut plan = ExecutionPlan::from(plan);
             plan.sinks
                 .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
             let log = self.log().ok_or(StartError::NoLog)?;
-            let droppable_sinks = &self.inner.options.drop_removed_sinks;
-            let takeover = takeover::take_over_orphan(
-                &log,
-                &plan,
-                droppable_sinks,
-                scope,
-                epoch,
-                backlog_update,
-            )
-            .await?;
+            let takeover = takeover::take_over_orphan(&log, &plan, scope, epoch, &orders).await?;
             takeover.versions.connect(&plan.lookup_sources);
             self.run(plan, takeover, Some(log), None, None, None)
         })
@@ -517,6 +484,9 @@ impl Engine {
         if let Some(paused) = self.paused().get(&shared.plan.id) {
             Workflow::new(shared.clone()).pause_sinks(paused);
         }
+        if let Some(unhalted) = self.orders_for(&shared.scope).unhalted {
+            Workflow::new(shared.clone()).halt_sinks(&unhalted);
+        }
         let (dead_letters, workflow) = (
             self.inner.dead_letter_queues.clone(),
             Workflow::new(shared.clone()),
@@ -547,7 +517,7 @@ impl Engine {
             && let Some(shared) = running.remove(id)
         {
             self.metrics().remove_workflow(&shared.plan);
-            self.backlog_updates().remove(id);
+            self.orders().remove(id);
         }
     }
 
@@ -648,11 +618,9 @@ impl Engine {
         paused.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn backlog_updates(&self) -> MutexGuard<'_, HashMap<Text, u64>> {
-        self.inner
-            .backlog_updates
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+    fn orders(&self) -> MutexGuard<'_, HashMap<Text, EditOrders>> {
+        let orders = &self.inner.orders;
+        orders.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn gauges(&self) -> MutexGuard<'_, ()> {

@@ -88,6 +88,7 @@ pub use workflow::Workflow;
 
 /// State shared between a running workflow and its handles.
 pub(crate) struct PipelineShared {
+    limits: EngineLimits,
     pub(crate) plan: ExecutionPlan,
     /// The same plan, as [`Workflow::plan`] returns it.
     public_plan: WorkflowPlan,
@@ -160,7 +161,6 @@ pub(crate) struct Pipeline {
     host: SinkHost,
     intents: SinkIntents,
     gates: FormatGates,
-    limits: EngineLimits,
     /// What earlier runs have parked, by sink. Empty with a ring buffer.
     parked: Vec<ParkingLot>,
     key_history: KeyHistory,

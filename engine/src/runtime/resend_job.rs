@@ -217,7 +217,7 @@ async fn resend_slice(
     };
     let stream = buffer.stream();
     let first_retained = log.bounds(stream).map_or(0, |bounds| bounds.first.0);
-    let reader = ResendReader::new(workflow, log, buffer, request, matcher);
+    let reader = ResendReader::new(workflow, log, buffer, request, job.request.from, matcher);
     let Ok(slice) = tokio::task::spawn_blocking(move || reader.read()).await else {
         // The runtime is shutting down.
         sleep(FULL_BUFFER_DELAY).await;

@@ -14,21 +14,35 @@ use crate::{
 /// The sinks that a resend has asked for.
 pub(super) struct ResendTargets {
     requested: Vec<Text>,
+    /// The sinks that keep one row per key.
+    row_sinks: Vec<Text>,
     /// The sinks that the workflow has had, oldest first.
     runs: Vec<RunRecord>,
 }
 
 impl ResendTargets {
-    pub(super) fn new(requested: Vec<Text>, runs: Vec<RunRecord>) -> Self {
-        Self { requested, runs }
+    pub(super) fn new(requested: Vec<Text>, row_sinks: Vec<Text>, runs: Vec<RunRecord>) -> Self {
+        Self {
+            requested,
+            row_sinks,
+            runs,
+        }
     }
 
     /// Addresses a record to those of the sinks that may have it, at the stage where it entered the
     /// workflow before. Returns `None` if there are none.
-    pub(super) fn address(&self, seq: u64, record: &MessageEnvelope) -> Option<ReplayInfo> {
+    ///
+    /// A record `is_repeat` if an earlier resend has made it of one that this resend has too. For a row,
+    /// it would be an old version after the newest.
+    pub(super) fn address(
+        &self,
+        seq: u64,
+        record: &MessageEnvelope,
+        is_repeat: bool,
+    ) -> Option<ReplayInfo> {
         let previous = record.replay.as_ref();
         let is_replay = previous.is_some_and(|info| info.origin.is_some());
-        let target = match previous.map(|info| &info.target) {
+        let mut target = match previous.map(|info| &info.target) {
             // I16: this is the output of one sink's steps, and bypasses all others.
             Some(ReplayTarget::Sinks(sinks)) => {
                 let mut sinks = sinks.clone();
@@ -48,7 +62,12 @@ impl ResendTargets {
             Some(ReplayTarget::Decoder(_)) | None => ReplayTarget::Decoder(self.requested.clone()),
         };
 
-        Some(ReplayInfo {
+        if is_repeat {
+            target
+                .sinks_mut()
+                .retain(|sink| !self.row_sinks.contains(sink));
+        }
+        (!target.sinks().is_empty()).then_some(ReplayInfo {
             target,
             origin: None,
         })

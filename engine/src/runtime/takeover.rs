@@ -1,7 +1,8 @@
 //! Takes over a workflow: records its epoch, buffer, cursors and graph versions in one atomic
 //! write.
 
-mod graph_versions;
+pub(super) mod graph_versions;
+mod passed_messages;
 mod restored_state;
 
 use std::sync::Arc;
@@ -10,22 +11,26 @@ use self::graph_versions::GraphHistory;
 use hermod_sdk::{Position, Text};
 use hermod_wal::{Batch, Log, Seq};
 
+use super::transition::{BacklogFate, BacklogState, EditOrders, Transition};
 use crate::{
     buffer::{
         FileBuffer, RingBuffer, RingLimits, WorkflowBuffer,
+        former_steps::FormerSteps,
         orphaned::{self, FencedBufferOutcome},
         ownership::{PositionReplica, WorkflowOwnership},
         parking::recovery::RecoveredProgress,
         retention, sink_watermark,
     },
-    delivery::dispatcher::GraphVersions,
+    delivery::dispatcher::{GraphVersions, Rerouting},
     graph::{CompiledGraph, GraphTarget},
     plan::{BufferPlan, ExecutionPlan, GraphDocument},
     storage::{
-        cursor::StoredCursor, epoch, held, key_history::KeyHistory, keys, log::DataLog, parked,
+        cursor::StoredCursor, epoch, key_history::KeyHistory, keys, log::DataLog, parked,
         row_schemas, source_position,
     },
 };
+use passed_messages::PassedMessages;
+pub(super) use passed_messages::read_former_steps;
 use restored_state::RestoredOperatorState;
 
 /// Reason why a workflow cannot start.
@@ -93,6 +98,7 @@ pub(crate) struct WorkflowTakeover {
     /// Generation to use for the source's positions until it has one.
     pub(crate) generation: u64,
     pub(crate) versions: GraphVersions,
+    pub(crate) rerouting: Arc<Rerouting>,
     /// Whether to deliver only the buffer's replayed dead letters, because the source still has
     /// everything else.
     pub(crate) only_replays: bool,
@@ -123,6 +129,7 @@ pub(crate) fn in_memory(plan: &ExecutionPlan) -> Result<WorkflowTakeover, StartE
         position: None,
         generation: epoch,
         versions: GraphVersions::new(vec![(0, Arc::new(graph))]),
+        rerouting: Arc::default(),
         only_replays: false,
         replica: None,
     })
@@ -140,9 +147,8 @@ pub(crate) fn in_memory(plan: &ExecutionPlan) -> Result<WorkflowTakeover, StartE
 pub(crate) async fn take_over(
     log: &DataLog,
     plan: &ExecutionPlan,
-    droppable_sinks: &[Text],
     ownership: Option<&WorkflowOwnership>,
-    backlog_update: u64,
+    orders: &EditOrders,
 ) -> Result<WorkflowTakeover, StartError> {
     let latest = epoch::latest(log.log(), &plan.id);
     let epoch = ownership.map_or_else(|| epoch::next(latest), |ownership| ownership.epoch);
@@ -153,29 +159,42 @@ pub(crate) async fn take_over(
         return Err(StartError::Stale { epoch, latest });
     }
     let start_position = StartPosition::find(log.log(), plan, ownership, is_fenced)?;
+    let mut state = if is_fenced {
+        BacklogState::without_buffer(log.log(), &plan.id)
+    } else {
+        BacklogState::read(log.log(), &plan.id)?
+    };
+    // A remote buffer has a log of its own.
+    state.remote_sink = plan
+        .options
+        .buffer_location
+        .remote_sink()
+        .map(|id| id.to_owned().into());
+    let mut transition = begin_transition(log, &state, plan, &plan.id, orders).await?;
+
     let (buffer, fresh) = match plan.buffer {
         BufferPlan::Ring { messages, bytes } => (ring_buffer(RingLimits { messages, bytes }), true),
         BufferPlan::File { .. } => file_buffer(log, plan, epoch, is_fenced).await?,
     };
     let (_, end) = buffer.bounds();
-    let (cursors, removed) = if is_fenced {
-        (vec![end; plan.sinks.len()], Vec::new())
+    let cursors = if is_fenced {
+        vec![end; plan.sinks.len()]
     } else {
-        let stream = buffer.stream();
-        let removed = removed_sinks(log.log(), plan, &plan.id, stream, end, droppable_sinks)?;
-        (cursors(log.log(), plan, &plan.id, &buffer, end), removed)
+        cursors(log.log(), plan, &plan.id, &buffer, end)
     };
     let low = cursors.iter().copied().min().unwrap_or(end);
-
-    // The versions of a fenced buffer stay with that buffer.
-    let mut graphs = if is_fenced || buffer.ring().is_some() {
-        GraphHistory::default()
-    } else {
-        GraphHistory::read(log.log(), &plan.id)?
-    };
     let oldest = oldest_undelivered(log.log(), plan, &plan.id, low);
-    graphs.update(plan, &(oldest..end), backlog_update);
-    graphs.continue_with(&plan.graph, end);
+
+    // The versions of another buffer stay with that buffer.
+    let mut former = FormerSteps::default();
+    if fresh {
+        transition.replaced.clear();
+        transition.graphs.forget_all();
+    } else {
+        former = read_former_steps(log.log(), &plan.id)?;
+    }
+    transition.graphs.continue_with(&plan.graph, end);
+    let graphs = &transition.graphs;
     let versions = graphs.compile(plan, &plan.id)?;
 
     let recovered = recover(
@@ -187,9 +206,16 @@ pub(crate) async fn take_over(
         graphs.backlog_update,
     )
     .await?;
+    let mut passed = PassedMessages::new(log.log(), plan, former, oldest);
+    passed.add_update(
+        plan,
+        transition.replaced.clone(),
+        &cursors,
+        &recovered.settled,
+    );
     let mut key_history = KeyHistory::read(log.log(), &plan.id);
-    let has_steps = !versions.are_direct();
-    key_history.continue_with(plan.options.key_settings, has_steps, &(oldest..end));
+    key_history.adopt_released(plan.released_key_fingerprint(), plan.options.key_settings);
+    key_history.continue_with(plan.options.key_settings, &(oldest..end));
     let watermarks = sink_watermark::registers(log.log(), plan, &buffer, epoch, end);
     let savepoint = ownership.filter(|_| fresh);
     let savepoint = savepoint.and_then(|owner| owner.replica.remembered());
@@ -210,11 +236,10 @@ pub(crate) async fn take_over(
             recovered.record_settled(plan, &plan.id, file.name(), epoch, &cursors, &mut batch);
             recovered.record(&mut batch);
             key_history.record(&plan.id, &mut batch);
-            graphs.record(&plan.id, &mut batch);
+            passed.record(log.log(), plan, &plan.id, &mut batch);
+            record_transition(log.log(), &transition, &plan.id, &mut batch);
         }
-        for name in &removed {
-            batch.unset(name);
-        }
+        record_removals(&transition, &plan.id, &mut batch);
         for (name, end) in &watermarks {
             batch.set(name, end);
         }
@@ -239,9 +264,69 @@ pub(crate) async fn take_over(
         position: start_position.position,
         generation: ownership.map_or(epoch, |ownership| ownership.generation),
         versions,
+        rerouting: Arc::new(passed.compile(plan)),
         only_replays: false,
         replica: ownership.map(|ownership| ownership.replica.clone()),
     })
+}
+
+/// Plans the start of a version, and renames its sinks.
+async fn begin_transition(
+    log: &DataLog,
+    state: &BacklogState,
+    plan: &ExecutionPlan,
+    scope: &str,
+    orders: &EditOrders,
+) -> Result<Transition, StartError> {
+    let workflow = &plan.id;
+    let transition = Transition::plan(state, plan, orders);
+    transition.ensure_possible(workflow)?;
+    transition.commit_renames(log, state, plan, scope).await?;
+
+    let unused = state
+        .sinks
+        .values()
+        .map(|backlog| backlog.waiting)
+        .max()
+        .unwrap_or(0);
+    if matches!(plan.buffer, BufferPlan::Ring { .. }) && *plan.id == *scope && unused > 0 {
+        tracing::warn!(%workflow, "the workflow's previous file buffer has {unused} undelivered messages; run the workflow with `buffer: {{ type: file }}` until they are delivered");
+    }
+    for removal in &transition.removals {
+        if removal.fate == BacklogFate::Discarded && removal.messages > 0 {
+            tracing::warn!(%workflow, sink = %removal.sink, backlog = removal.messages, "discarding the backlog of a removed sink");
+        }
+    }
+    for part in transition.parts.iter().filter(|part| part.has_messages()) {
+        let from = part.from;
+        if part.gets_new_steps {
+            tracing::info!(%workflow, from, removed_lookup = part.stranded_lookup, "the backlog gets the current steps");
+        } else if let Some(obstacle) = &part.obstacle
+            && (part.stranded_lookup.is_some()
+                || orders.backlog_update > state.graphs.backlog_update)
+        {
+            tracing::warn!(%workflow, from, "part of the backlog keeps its steps, because {obstacle}");
+        }
+    }
+    Ok(transition)
+}
+
+fn record_transition(log: &Log, transition: &Transition, scope: &str, batch: &mut Batch) {
+    transition.graphs.record(log, scope, batch);
+    if transition.followed_order > 0 {
+        batch.set(
+            &keys::followed_order(scope),
+            &transition.followed_order.to_le_bytes(),
+        );
+    }
+}
+
+fn record_removals(transition: &Transition, scope: &str, batch: &mut Batch) {
+    for removal in transition.removals.iter().filter(|it| !it.is_replaced) {
+        for name in keys::SINK_REGISTERS {
+            batch.unset(&name(scope, &removal.sink));
+        }
+    }
 }
 
 /// Adds the new owner's epoch and store to `batch`.
@@ -340,43 +425,55 @@ impl StartPosition {
 pub(crate) async fn take_over_orphan(
     log: &DataLog,
     plan: &ExecutionPlan,
-    droppable_sinks: &[Text],
     scope: &str,
     epoch: u64,
-    backlog_update: u64,
+    orders: &EditOrders,
 ) -> Result<WorkflowTakeover, StartError> {
     let missing = || corrupt(&keys::buffer(scope), &"the buffer does not exist");
     let (name, stream) = orphaned::stream_of(log.log(), scope).ok_or_else(missing)?;
+    let mut state = BacklogState::read(log.log(), scope)?;
+    // It is drained where it is, whatever buffer the workflow has now.
+    state.is_in_use = false;
+    state.remote_sink = plan
+        .options
+        .buffer_location
+        .remote_sink()
+        .map(|id| id.to_owned().into());
+    let mut transition = begin_transition(log, &state, plan, scope, orders).await?;
+
     let buffer = WorkflowBuffer::File(Arc::new(FileBuffer::new(log.clone(), name.into(), stream)));
     let (_, end) = buffer.bounds();
-    // I3: the backlog of a removed sink is discarded only when it is named explicitly.
-    removed_sinks(
-        log.log(),
-        plan,
-        scope,
-        buffer.stream(),
-        end,
-        droppable_sinks,
-    )?;
     let cursors = cursors(log.log(), plan, scope, &buffer, end);
-
     let min_cursor = cursors.iter().copied().min().unwrap_or(end);
-
-    let mut graphs = GraphHistory::read(log.log(), scope)?;
     let oldest = oldest_undelivered(log.log(), plan, scope, min_cursor);
-    graphs.update(plan, &(oldest..end), backlog_update);
+
     // An orphaned buffer accepts no new messages, so it needs the current version only if it has no other.
-    if graphs.is_empty() {
-        graphs.continue_with(&plan.graph, end);
+    if transition.graphs.is_empty() {
+        transition.graphs.continue_with(&plan.graph, end);
     }
+    let graphs = &transition.graphs;
     let versions = graphs.compile(plan, scope)?;
     let key_history = KeyHistory::read(log.log(), scope);
 
     let recovered = recover(log, &buffer, plan, scope, &cursors, graphs.backlog_update).await?;
+    let mut passed = PassedMessages::new(
+        log.log(),
+        plan,
+        read_former_steps(log.log(), scope)?,
+        oldest,
+    );
+    passed.add_update(
+        plan,
+        transition.replaced.clone(),
+        &cursors,
+        &recovered.settled,
+    );
     log.append(|| {
         let mut batch = Batch::new();
         batch.set(&keys::epoch(scope), &epoch.to_le_bytes());
-        graphs.record(scope, &mut batch);
+        passed.record(log.log(), plan, scope, &mut batch);
+        record_transition(log.log(), &transition, scope, &mut batch);
+        record_removals(&transition, scope, &mut batch);
         recovered.record_settled(plan, scope, buffer.stream(), epoch, &cursors, &mut batch);
         recovered.record(&mut batch);
         batch.reserved();
@@ -393,6 +490,7 @@ pub(crate) async fn take_over_orphan(
         position: None,
         generation: epoch,
         versions,
+        rerouting: Arc::new(passed.compile(plan)),
         only_replays: orphaned::is_level_delivered(log.log(), scope),
         replica: None,
     })
@@ -531,78 +629,6 @@ fn cursors(
     let next_seq =
         |sink: &Text| stored_cursor(sink).map_or(end, |cursor| cursor.next.clamp(first, end));
     plan.sinks.iter().map(|sink| next_seq(&sink.id)).collect()
-}
-
-/// Fails if a step holds messages that it could no longer emit, because it has another type or no
-/// output. To those messages, that is the same as its removal (I3).
-fn ensure_held_messages_have_outlet(
-    log: &Log,
-    plan: &ExecutionPlan,
-    scope: &str,
-    droppable_sinks: &[Text],
-) -> Result<(), StartError> {
-    for step in &plan.sinks {
-        let backlog = held::by_step(log, scope, &step.id);
-        let has_output = || {
-            plan.graph
-                .edges
-                .iter()
-                .any(|edge| *edge.source_id == *step.id)
-        };
-        if backlog > 0
-            && (!has_output() || held::has_other_kind(log, scope, &step.id, step.kind))
-            && !droppable_sinks.contains(&step.id)
-        {
-            let sink = step.id.to_string();
-            return Err(StartError::RemovedSink { sink, backlog });
-        }
-    }
-    Ok(())
-}
-
-/// Returns the registers of removed sinks that can be deleted.
-fn removed_sinks(
-    log: &Log,
-    plan: &ExecutionPlan,
-    scope: &str,
-    stream: &Text,
-    end: u64,
-    droppable_sinks: &[Text],
-) -> Result<Vec<String>, StartError> {
-    ensure_held_messages_have_outlet(log, plan, scope, droppable_sinks)?;
-    let prefix = keys::cursors(scope);
-    let mut removed = Vec::new();
-    for (name, bytes) in log.registers(&prefix) {
-        let sink = name.strip_prefix(&prefix).unwrap_or_default();
-        if plan.sinks.iter().any(|planned| &*planned.id == sink) {
-            continue;
-        }
-        let cursor = StoredCursor::from_bytes(&bytes).filter(|cursor| cursor.stream == *stream);
-        let backlog = cursor.map_or(0, |cursor| end.saturating_sub(cursor.next));
-        let parked: u64 = parked::streams(log, stream)
-            .iter()
-            .filter(|info| parked::sink_of(info) == sink)
-            .map(|info| info.next.0 - info.first.0)
-            .sum();
-        let backlog = backlog + parked + held::by_step(log, scope, sink);
-        if backlog > 0 && !droppable_sinks.iter().any(|name| &**name == sink) {
-            return Err(StartError::RemovedSink {
-                sink: sink.to_owned(),
-                backlog,
-            });
-        }
-        if backlog > 0 {
-            tracing::warn!(workflow = %plan.id, sink, backlog, "discarding the backlog of a removed sink");
-        }
-        removed.push(keys::sink_watermark(scope, sink));
-        removed.push(keys::held_by(scope, sink));
-        removed.push(keys::settled(scope, sink));
-        removed.push(keys::oldest_parked(scope, sink));
-        removed.push(keys::failure_clocks(scope, sink));
-        removed.push(keys::receipts(scope, sink));
-        removed.push(name);
-    }
-    Ok(removed)
 }
 
 fn compile(

@@ -192,6 +192,22 @@ pub(crate) fn read_replay_of(
 const AFTER_STEP: u8 = 4;
 
 impl ReplayTarget {
+    /// Stands among the sinks if a user has changed the payload. No sink can have this ID.
+    pub(crate) const EDITED: &str = "*";
+
+    pub(crate) fn sinks(&self) -> &[Text] {
+        self.parts().1
+    }
+
+    pub(crate) fn sinks_mut(&mut self) -> &mut Vec<Text> {
+        let (Self::Sinks(sinks) | Self::Graph(sinks) | Self::Decoder(sinks)) = self;
+        sinks
+    }
+
+    pub(crate) fn is_edited(&self) -> bool {
+        self.sinks().iter().any(|sink| **sink == *Self::EDITED)
+    }
+
     fn parts(&self) -> (u8, &Vec<Text>) {
         match self {
             Self::Sinks(sinks) => (1, sinks),

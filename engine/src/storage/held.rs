@@ -1,5 +1,6 @@
 //! Counts the acknowledged messages that stateful steps hold, so that none is removed unnoticed (I3).
 
+use hermod_sdk::Text;
 use hermod_wal::{Batch, Log};
 
 use super::keys;
@@ -10,10 +11,11 @@ pub(crate) fn by_step(log: &Log, scope: &str, step: &str) -> u64 {
     value.map_or(0, |value| decode(&value))
 }
 
-/// Returns whether a step holds messages that it stored while it had another type.
-pub(crate) fn has_other_kind(log: &Log, scope: &str, step: &str, kind: &str) -> bool {
-    let value = log.register(&keys::held_by(scope, step));
-    value.is_some_and(|value| value.get(size_of::<u64>()..) != Some(kind.as_bytes()))
+/// Returns the type that a step had when it stored the messages that it holds.
+pub(crate) fn kind(log: &Log, scope: &str, step: &str) -> Option<Text> {
+    let value = log.register(&keys::held_by(scope, step))?;
+    let kind = value.get(size_of::<u64>()..).unwrap_or_default();
+    Some(String::from_utf8_lossy(kind).into_owned().into())
 }
 
 /// Returns the number of messages that all steps hold.

@@ -39,17 +39,19 @@ impl KeyHistory {
             .map_or(0, |[_, settings]| *settings)
     }
 
-    /// Applies new settings after a backlog, and forgets those that ended before it.
-    pub(crate) fn continue_with(&mut self, settings: u64, has_steps: bool, backlog: &Range<u64>) {
-        // An upgrade by itself changes no key, and must not hold all of them.
-        if let Some([_, latest]) = self
-            .changes
-            .last_mut()
-            .filter(|_| self.may_cover_steps && has_steps)
+    /// Translates the latest fingerprint that 0.5.0 stored, if that release would have stored the same for
+    /// the current settings. An upgrade by itself changes no key, and must not hold all of them.
+    pub(crate) fn adopt_released(&mut self, released: u64, settings: u64) {
+        if let Some([_, latest]) = self.changes.last_mut()
+            && self.may_cover_steps
+            && *latest == released
         {
             *latest = settings;
         }
+    }
 
+    /// Applies new settings after a backlog, and forgets those that ended before it.
+    pub(crate) fn continue_with(&mut self, settings: u64, backlog: &Range<u64>) {
         let begun = self
             .changes
             .partition_point(|[from, _]| *from <= backlog.start);
@@ -83,15 +85,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn i13_a_released_fingerprint_of_steps_is_no_change_of_the_key() {
-        for (may_cover_steps, has_steps, before) in
-            [(true, true, 7), (true, false, 99), (false, true, 99)]
+    fn i4_only_the_released_fingerprint_of_the_same_settings_is_no_change() {
+        for (may_cover_steps, released, before) in [(true, 99, 7), (true, 98, 99), (false, 99, 99)]
         {
             let mut history = KeyHistory {
                 changes: vec![[0, 99]],
                 may_cover_steps,
             };
-            history.continue_with(7, has_steps, &(3..10));
+            history.adopt_released(released, 7);
+            history.continue_with(7, &(3..10));
             assert_eq!([3, 10].map(|seq| history.settings_at(seq)), [before, 7]);
         }
     }

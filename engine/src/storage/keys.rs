@@ -33,6 +33,10 @@
 //! | `failing/{workflow}/{sink}` | register | how long records have been failing ([`super::failure_clocks`]) |
 //! | `received/{workflow}/{sink}` | register | what the consumers of a queue hold ([`super::receipts`]) |
 //! | `updated/{workflow}` | register | ID of the latest update of the backlog's steps, u64 |
+//! | `former/{workflow}/{part}` | register | the steps that such updates have replaced, as JSON ([`crate::buffer::former_steps`]) |
+//! | `ordered/{workflow}` | register | ID of the latest order for a removed sink that the buffer has followed, u64 |
+//! | `renamed/{workflow}` | register | the former IDs of sinks, as JSON ([`super::sink_renames`]) |
+//! | `routes/{workflow}` | register | since when the steps before each sink have been the same, as JSON |
 //! | `keying/{workflow}` | register | where the source's key settings changed ([`super::key_history`]) |
 //! | `replaying/{workflow}` | register | range of the buffer that may hold undelivered replays |
 //! | `adopted/{workflow}` | register | IDs of the last chunks of dead letters received from former owners |
@@ -60,6 +64,18 @@ pub(crate) const NODE: &str = "node";
 
 /// Prefix of the registers of all buffers, active or orphaned.
 pub(crate) const BUFFERS: &str = "buffer/";
+
+/// The registers that hold a sink's progress in a buffer, given the scope and the sink.
+pub(crate) const SINK_REGISTERS: [fn(&str, &str) -> String; 8] = [
+    cursor,
+    failure_clocks,
+    held_by,
+    oldest_parked,
+    receipts,
+    settled,
+    sink_watermark,
+    skip,
+];
 
 /// Returns the workflow or orphaned buffer that a stream or register belongs to. Row schemas belong
 /// to a stream instead.
@@ -217,6 +233,26 @@ pub(crate) fn receipts(scope: &str, sink: &str) -> String {
 
 pub(crate) fn backlog_update(scope: &str) -> String {
     format!("updated/{scope}")
+}
+
+pub(crate) fn former_steps(scope: &str) -> String {
+    format!("former/{scope}/")
+}
+
+pub(crate) fn followed_order(scope: &str) -> String {
+    format!("ordered/{scope}")
+}
+
+pub(crate) fn sink_renames(workflow: &str) -> String {
+    format!("renamed/{workflow}")
+}
+
+pub(crate) fn route_ages(workflow: &str) -> String {
+    format!("routes/{workflow}")
+}
+
+pub(crate) fn skip(scope: &str, sink: &str) -> String {
+    outcomes(scope, format_args!("skipped/{sink}"))
 }
 
 pub(crate) fn key_history(scope: &str) -> String {

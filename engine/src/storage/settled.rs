@@ -44,13 +44,15 @@ impl SettledRanges {
 
     /// Returns how many messages are settled whole.
     pub(crate) fn messages(&self) -> u64 {
-        self.0
-            .iter()
-            .map(|(start, entry)| match entry {
-                SettledEntry::Until(end) => end - start,
-                SettledEntry::Parts { .. } => 0,
-            })
-            .sum()
+        self.ranges().map(|range| range.end - range.start).sum()
+    }
+
+    /// Returns the messages that are settled whole.
+    pub(crate) fn ranges(&self) -> impl Iterator<Item = Range<u64>> {
+        self.0.iter().filter_map(|(start, entry)| match entry {
+            SettledEntry::Until(end) => Some(*start..*end),
+            SettledEntry::Parts { .. } => None,
+        })
     }
 
     /// Returns whether anything from a sequence number on is settled.

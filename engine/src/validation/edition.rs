@@ -70,6 +70,11 @@ impl Edition {
         self >= Self(3)
     }
 
+    /// Returns whether the sources and sinks that a workflow's file defines belong to that workflow.
+    pub fn owns_inline_parts(self) -> bool {
+        self >= Self(3)
+    }
+
     /// Moves a bundle's edition into its workflow, where it is stored.
     ///
     /// # Errors

@@ -5,6 +5,9 @@ use crate::plan::UnparsedKeys;
 /// The worker that should run the workflow. Read by workers that share a metadata store.
 const WORKER: &str = "worker_id";
 
+/// Says that a source or sink in a file does not belong to that file's workflow.
+const SHARED: &str = "shared_definition";
+
 /// Tags for filtering lists.
 const TAGS: &str = "tags";
 
@@ -75,7 +78,7 @@ const CONNECTOR_INERT: &[&str] = &[
 
 pub(crate) const SOURCE: UnparsedKeys = UnparsedKeys {
     inert: CONNECTOR_INERT,
-    silent: &["description", TAGS, WORKER],
+    silent: &["description", TAGS, WORKER, SHARED],
     unsupported: &[(
         "state",
         "importing a Go Hermod position is not supported yet; without it, the source starts \
@@ -85,7 +88,7 @@ pub(crate) const SOURCE: UnparsedKeys = UnparsedKeys {
 
 pub(crate) const SINK: UnparsedKeys = UnparsedKeys {
     inert: CONNECTOR_INERT,
-    silent: &["description", TAGS, WORKER],
+    silent: &["description", TAGS, WORKER, SHARED],
     unsupported: &[],
 };
 

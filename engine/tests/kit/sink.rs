@@ -272,6 +272,18 @@ impl Sink for OpenMemorySink {
             .collect())
     }
 
+    async fn find_missing_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<bool>, ConnectorError> {
+        let written = self.state.written.lock().unwrap();
+        let row_of = |message: &Message| message.metadata.get("target_row").cloned();
+        Ok(messages
+            .iter()
+            .map(|message| written.iter().all(|row| row_of(row) != row_of(message)))
+            .collect())
+    }
+
     async fn flush(&mut self) -> Result<(), ConnectorError> {
         if self.state.flush_fails.swap(false, Ordering::SeqCst) {
             let message = "the unflushed messages were lost";

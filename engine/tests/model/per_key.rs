@@ -90,7 +90,11 @@ impl KeyedScenario {
         let log = open_log(self.dir.path());
         runtime().block_on(with_ticking_clock(async {
             let engine = limits::engine(&log, self.limits);
-            hermod_engine::internal::request_backlog_update(&engine, "w", self.backlog_update);
+            let orders = hermod_engine::internal::SavedOrders {
+                backlog_update: Some(self.backlog_update),
+                sinks: Vec::new(),
+            };
+            hermod_engine::internal::give_orders(&engine, "w", orders);
             script(&engine.start(self.plan.clone()).await.unwrap()).await;
         }));
         log.close().unwrap();

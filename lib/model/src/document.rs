@@ -97,6 +97,7 @@ view! {
         connection: Option<&'a str>,
         worker_id: Option<&'a str>,
         etag: Option<&'a str>,
+        is_shared: bool = "shared_definition",
         allow_editors: &'a Value,
         encode: &'a Value,
         lanes: &'a Value,

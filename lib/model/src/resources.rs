@@ -3,6 +3,7 @@
 mod connection;
 mod document;
 mod draft;
+mod edit;
 mod effect;
 mod label;
 mod schema;
@@ -31,6 +32,7 @@ pub use document::{
     WorkflowPage, WorkflowStatusView, WorkflowView,
 };
 pub use draft::{DraftBody, DraftSummary, DraftView};
+pub use edit::{EditPlan, EditRequest, PendingVersion, RemovedSink, SavedSinkOrder, SinkOrder};
 pub use effect::{ActionEffect, ActionPreview};
 pub use label::{FavoritesView, TagCounts};
 pub use schema::{SchemaDraft, SchemaReference, SchemaSettings, SchemaVersionView, SchemaView};

@@ -1,5 +1,6 @@
 //! `hermod apply`: brings a server in line with bundle files.
 
+mod edits;
 mod object;
 mod plan;
 mod versions;
@@ -14,8 +15,11 @@ use hermod_host::{
 };
 use serde_json::json;
 
-use super::ClientArgs;
-use object::{ApplyEffect, ApplyOutcome};
+use super::{
+    ClientArgs,
+    workflow::edit::{self, SinkOrderArgs},
+};
+use object::{ApplyEffect, ApplyObjectKind, ApplyOutcome};
 use plan::ApplyPlan;
 use versions::DeferredVersions;
 
@@ -56,6 +60,8 @@ pub(super) struct ApplyArgs {
     /// Also apply the new steps to the messages that are still waiting
     #[arg(long)]
     apply_to_backlog: bool,
+    #[command(flatten)]
+    orders: SinkOrderArgs,
     /// Change description for the version history
     #[arg(long, value_name = "TEXT")]
     message: Option<String>,
@@ -66,13 +72,15 @@ pub(super) fn run(arguments: &ApplyArgs) -> Result<ProcessExit, CommandError> {
     let documents = plan::read(&arguments.files)?;
     let plan = ApplyPlan::new(&documents)?;
     plan.check(&client)?;
+    let mut edits = edits::plan(&client, &plan, arguments)?;
     let mut outcomes = Vec::new();
     let mut first_error = None;
     let mut versions = DeferredVersions::new(&plan);
     for object in plan.objects() {
-        match object.apply(&client, arguments, &mut versions) {
+        let is_workflow = object.kind == ApplyObjectKind::Workflow;
+        let edit = is_workflow.then(|| edits.remove(object.id)).flatten();
+        match object.apply(&client, arguments, &plan, edit, &mut versions) {
             Ok(mut outcome) => {
-                warnings::print(&client, &plan, object, &outcome);
                 first_error = outcome.start_error.take();
                 outcomes.push(outcome);
             }
@@ -116,11 +124,17 @@ fn print_outcome(outcome: &ApplyOutcome, dry_run: bool) {
         };
     }
     output::line(line);
-    super::workflow::preview::print_backlog(&outcome.id, outcome.backlog.as_ref());
-    if dry_run {
-        for change in &outcome.changes {
-            output::line(format!("  {change}"));
-        }
+    if !dry_run {
+        return super::workflow::preview::print_backlog(&outcome.id, outcome.backlog.as_ref());
+    }
+
+    for change in &outcome.changes {
+        output::line(format!("  {change}"));
+    }
+    let backlog = outcome.plan.as_ref().and_then(|plan| plan.backlog.as_ref());
+    let sentences = outcome.plan.iter().flat_map(edit::sentences);
+    for sentence in sentences.chain(backlog.map(|backlog| backlog.message.as_str())) {
+        output::line(format!("  {sentence}"));
     }
 }
 

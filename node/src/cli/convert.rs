@@ -51,13 +51,7 @@ pub(super) fn run(arguments: &ConvertArgs) -> Result<ProcessExit, CommandError> 
 
     let converted = match arguments.to.unwrap_or(other_form) {
         DocumentForm::Long => long.value,
-        DocumentForm::Short => to_short_form(&long.value).map_err(|reason| {
-            CommandError::new(
-                ErrorCode::Document,
-                format!("the workflow has no short form: {reason}"),
-            )
-            .with_hint("keep the long form, which works everywhere")
-        })?,
+        DocumentForm::Short => shorten(&long.value)?,
     };
 
     if bundle::extension(&arguments.file).as_deref() == Some("json") {
@@ -66,4 +60,12 @@ pub(super) fn run(arguments: &ConvertArgs) -> Result<ProcessExit, CommandError> 
         output::line(bundle::yaml(&converted).trim_end());
     }
     Ok(ProcessExit::Success)
+}
+
+pub(super) fn shorten(bundle: &serde_json::Value) -> Result<serde_json::Value, CommandError> {
+    to_short_form(bundle).map_err(|reason| {
+        let message = format!("the workflow has no short form: {reason}");
+        CommandError::new(ErrorCode::Document, message)
+            .with_hint("keep the long form, which works everywhere")
+    })
 }

@@ -3,6 +3,8 @@
 mod backlog;
 mod change;
 mod diff;
+pub(super) mod edit;
+mod export;
 mod lag;
 mod migrate;
 pub(super) mod preview;
@@ -93,7 +95,7 @@ enum WorkflowCommand {
     },
     /// Start a workflow
     Start(WorkflowIdArg),
-    /// Stop a workflow; messages already ingested are delivered
+    /// Stop a workflow; what it has not delivered within five seconds waits for its next start
     Stop {
         #[command(flatten)]
         named: WorkflowIdArg,
@@ -136,7 +138,7 @@ enum WorkflowCommand {
     /// there
     Migrate(migrate::WorkflowMigrateArgs),
     /// Print a workflow with its sources and sinks as a bundle, with secrets redacted
-    Export(WorkflowIdArg),
+    Export(export::WorkflowExportArgs),
 }
 
 /// Show the health and lag of one workflow or of all workflows
@@ -250,9 +252,7 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
         WorkflowCommand::Diff(diff) => diff.run(client_args, &client)?,
         WorkflowCommand::Rollback(rollback) => rollback.run(client_args, &client)?,
         WorkflowCommand::Migrate(migrate) => migrate.run(client_args, &client)?,
-        WorkflowCommand::Export(id_arg) => {
-            output::json(&client.get(&["workflows", &id_arg.id, "export"])?.body);
-        }
+        WorkflowCommand::Export(export) => export.run(&client)?,
     }
     Ok(ProcessExit::Success)
 }

@@ -62,7 +62,16 @@ impl TestPlatform {
         response.unwrap().status
     }
 
+    /// The edit of a running workflow is refused, and a stopped one does not start.
     fn expect_refusal(&self, bundle: &Value, reason: &str) {
+        let state = || self.call("GET", WORKFLOW, &Value::Null).json()["status"]["state"].take();
+        if state() == "running" {
+            let refused = self.call("POST", "/api/workflows/import?replace=true", bundle);
+            assert_eq!(refused.status, 409, "{}", text(&refused.body));
+            self.expect_success("POST", &format!("{WORKFLOW}/stop"), &json!({}));
+            wait_for("the workflow to stop", || state() == "stopped");
+        }
+
         let status = self.switch_to(bundle);
         let found = status["reason"].as_str().unwrap_or_default();
         assert!(

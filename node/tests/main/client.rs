@@ -4,6 +4,7 @@ mod apply;
 mod connection;
 mod dead_letter;
 mod document;
+mod edits;
 mod login;
 mod remedies;
 mod role;

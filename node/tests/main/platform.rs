@@ -6,6 +6,7 @@ mod audit_log;
 mod backups;
 mod cdc_cleanup;
 pub(crate) mod erasure;
+mod fallback;
 mod memory;
 mod server_database;
 mod shared_sqlite;

@@ -10,6 +10,7 @@ use hermod_api::platform::{
 };
 use hermod_engine::{TableVerification, internal::QueueRequest};
 use hermod_host::admin::dead_letters;
+use hermod_model::resources::EditRequest;
 use hermod_sdk::SourceCommand;
 use hermod_storage::channel::{RpcError, RpcTopic};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -82,6 +83,8 @@ pub(crate) enum NodeRuntimeRequest {
         workflow: String,
         command: ResendCommand,
     },
+    /// Returns what a version would do to the workflow's buffer on the node.
+    PlanEdit(NodeEditRequest),
     /// Returns the node's log lines from a cursor on.
     Logs(LogCursor),
     /// A consumer's request to a queue on the node.
@@ -108,6 +111,14 @@ pub(crate) struct NodeQueueRequest {
     pub(crate) scope: String,
     pub(crate) queue: String,
     pub(crate) request: QueueRequest,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct NodeEditRequest {
+    pub(crate) workflow: String,
+    /// Its stored secrets are encrypted.
+    pub(crate) bundle: serde_json::Value,
+    pub(crate) request: EditRequest,
 }
 
 /// A place in a node's log.

@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, sync::OnceLock};
 
 use hermod_api::platform::{ConnectorDescriptor, ConnectorDirection, DocumentDiagnostic};
 use hermod_connectors_kit::registry::ConnectorRegistry;
+use hermod_engine::internal::Edition;
 use hermod_engine::{ConnectorCatalog, ValidatedWorkflow, internal::reads_local_input};
 use hermod_model::document::{BundleRef, ConnectorRef};
 use hermod_sdk::{
@@ -234,15 +235,27 @@ pub(crate) fn validate_connection(
         // Whether there is one is checked with each workflow that uses the sink.
         bundle["workflow"]["shard_key"] = "key".into();
     }
-    let diagnostics = validate(&bundle);
-    diagnostics
+
+    // It has no edition of its own, and is checked again with each workflow that uses it.
+    let mut by_edition = Edition::all().map(|edition| {
+        bundle["workflow"]["edition"] = edition.number().into();
+        diagnostics_under(&bundle, pointer)
+    });
+    let is_valid = |problems: &Vec<DocumentDiagnostic>| problems.iter().all(|it| it.warning);
+    let first = by_edition.next().unwrap_or_default();
+    if is_valid(&first) {
+        return first;
+    }
+    by_edition.find(is_valid).unwrap_or(first)
+}
+
+/// Returns the errors and warnings of one part of a bundle, with pointers into that part.
+fn diagnostics_under(bundle: &Value, part: &str) -> Vec<DocumentDiagnostic> {
+    validate(bundle)
         .into_iter()
         .filter_map(|problem| {
-            let relative_pointer = problem.pointer.strip_prefix(pointer)?.to_owned();
-            Some(DocumentDiagnostic {
-                pointer: relative_pointer,
-                ..problem
-            })
+            let pointer = problem.pointer.strip_prefix(part)?.to_owned();
+            Some(DocumentDiagnostic { pointer, ..problem })
         })
         .collect()
 }

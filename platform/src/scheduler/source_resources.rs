@@ -6,7 +6,7 @@ use std::{collections::HashMap, time::Duration};
 
 use hermod_engine::{SourcePlan, WorkflowPlan};
 use hermod_host::node::pull_sources::pull_sources;
-use hermod_model::document::{BundleRef, ConnectorRef};
+use hermod_model::document::{BundleRef, ConnectorRef, WorkflowRef};
 use hermod_sdk::{SourceContext, SourceFactory, SourceOpener, Text};
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreObject, StoreTransaction,
@@ -203,6 +203,19 @@ async fn is_needed(context: &PlatformContext, resource: &SourceResourceRecord) -
         Ok(None) => return false,
         Err(_) => return true,
     };
+    // An earlier version runs for as long as the latest cannot start.
+    let status = registry.find(ObjectKind::Status, &resource.workflow).await;
+    let running = status
+        .ok()
+        .flatten()
+        .and_then(|status| status.document.get("version")?.as_u64());
+    if workflow.is("active")
+        && running.is_some()
+        && running < WorkflowRef::from(&workflow.document).version()
+    {
+        return true;
+    }
+
     let Ok(bundle) = registry.bundle_of(&workflow.document).await else {
         return true;
     };

@@ -9,6 +9,7 @@ mod claim;
 mod completion;
 mod deleted;
 mod desired;
+mod fallback;
 mod limiter;
 mod live_workers;
 mod moved_backlog;
@@ -50,6 +51,7 @@ use crate::{
 };
 use backlog_status::BacklogStatus;
 use desired::{DesiredStateReader, DesiredWorkflow};
+use fallback::Fallbacks;
 use limiter::LifecycleLimiter;
 use report::{InactiveStatus, WorkerReporter};
 use state::{
@@ -112,6 +114,7 @@ pub(crate) struct WorkflowWorker {
     desired: DesiredStateReader,
     running: HashMap<String, OwnedWorkflow>,
     failed: HashMap<String, FailedWorkflow>,
+    fallbacks: Fallbacks,
     busy: HashSet<String>,
     /// When this node last tried to empty a deleted workflow's remote buffer.
     purge_attempts: HashMap<String, Instant>,
@@ -144,6 +147,7 @@ impl WorkflowWorker {
             backlogs,
             running: HashMap::new(),
             failed: HashMap::new(),
+            fallbacks: Fallbacks::default(),
             busy: HashSet::new(),
             purge_attempts: HashMap::new(),
             tasks: JoinSet::new(),
@@ -235,7 +239,9 @@ impl WorkflowWorker {
         match desired {
             Ok(desired) => {
                 self.halt_superseded(&desired);
+                self.fallbacks.retain(&desired, &self.running);
                 self.stop_undesired(&desired);
+                self.retry_pending().await;
                 self.drain_requested(&desired);
                 self.start_desired(desired);
                 self.remove_deleted().await;
@@ -314,7 +320,7 @@ impl WorkflowWorker {
     /// This includes runs that are already stopping because of an earlier change.
     fn halt_superseded(&self, desired: &HashMap<String, DesiredWorkflow>) {
         for (id, desired) in desired {
-            if let Some(update) = desired.backlog_update {
+            if let Some(update) = desired.orders.backlog_update {
                 halt_if_superseded(&self.context.engine, id, update);
             }
         }
@@ -354,12 +360,14 @@ impl WorkflowWorker {
                 };
                 tracing::info!(name: "workflow is stopped", workflow = id, why, "workflow is stopped on this node");
                 let mut timeout = HANDOVER_TIMEOUT.min(self.context.drain_timeout);
-                if desired
-                    .get(&id)
-                    .is_some_and(|next| next.backlog_update > running.desired.backlog_update)
-                {
-                    // Its sinks are halted, so only what is in flight can still be delivered.
-                    timeout = timeout.min(QUICK_HANDOVER_TIMEOUT);
+                if let Some(next) = desired.get(&id) {
+                    if !next.has_same_definition(&running.desired) {
+                        self.fallbacks.replace(&id, &running);
+                    }
+                    if next.orders != running.desired.orders {
+                        // The new version takes over the backlog, or discards it.
+                        timeout = timeout.min(QUICK_HANDOVER_TIMEOUT);
+                    }
                 }
                 self.begin_stop(id, running, timeout);
             }
@@ -370,7 +378,11 @@ impl WorkflowWorker {
                 && desired.revision != running.desired.revision
             {
                 running.desired = desired.clone();
-                self.reporter.set_running(id, desired.revision);
+                match &mut running.pending {
+                    Some(pending) => pending.version = desired.revision.version,
+                    None => running.started.revision = desired.revision,
+                }
+                self.reporter.set_running(id, running);
             }
         }
         // Retry changed workflows immediately, and stop reporting those assigned elsewhere.
@@ -383,6 +395,29 @@ impl WorkflowWorker {
             }
             keep
         });
+    }
+
+    /// Stops the versions that run in the place of a later one which may start by now.
+    async fn retry_pending(&mut self) {
+        let mut due = Vec::new();
+        for (id, running) in self.running.iter().filter(|(_, run)| run.pending.is_some()) {
+            if self
+                .fallbacks
+                .should_retry(&self.context, id, running)
+                .await
+            {
+                due.push(id.clone());
+            }
+        }
+        for id in due {
+            if let Some(running) = self.running.remove(&id) {
+                self.begin_stop(
+                    id,
+                    running,
+                    HANDOVER_TIMEOUT.min(self.context.drain_timeout),
+                );
+            }
+        }
     }
 
     /// Starts draining the workflows that are marked to stop once their backlog is delivered.
@@ -423,8 +458,9 @@ impl WorkflowWorker {
             let inactive = InactiveStatus {
                 state: WorkflowState::Stopped,
                 reason: None,
-                revision: running.desired.revision,
+                revision: running.started.revision,
                 epoch: running.epoch,
+                is_interrupted: is_active,
                 last_status: Some(final_status(&context, &running.workflow)),
             };
             let _permit = limiter.lease().await;
@@ -460,13 +496,8 @@ impl WorkflowWorker {
                 exits: self.exits.0.clone(),
                 limiter: self.limiter.clone(),
             };
-            self.spawn_task(id.clone(), async move {
-                let (context, server) = (&starter.context, &starter.backend);
-                match super::grpc_sources::check(context, server, &id, desired.document()).await {
-                    Ok(()) => starter.run(id, desired).await,
-                    Err(reason) => WorkerTaskOutcome::NotStarted(id, Box::new(desired), reason),
-                }
-            });
+            let (former, failure) = self.fallbacks.for_start(&id);
+            self.spawn_task(id.clone(), starter.run(id, desired, former, failure));
         }
     }
 
@@ -488,7 +519,18 @@ impl WorkflowWorker {
             WorkerTaskOutcome::Started(id, running) => {
                 self.busy.remove(&id);
                 self.failed.remove(&id);
-                self.reporter.set_running(&id, running.desired.revision);
+                self.fallbacks.note_start(&id, &running);
+                self.reporter.set_running(&id, &running);
+                if let Some(pending) = &running.pending {
+                    tracing::error!(
+                        name: "cannot start new version",
+                        code = hermod_api::ErrorCode::WorkflowStart.text(),
+                        workflow = id,
+                        version = pending.version,
+                        reason = pending.reason,
+                        "cannot start the new version; the earlier one goes on"
+                    );
+                }
 
                 // A short run can end before it is tracked, and its exit is then ignored.
                 let early_end = running.workflow.ended().now_or_never();
@@ -528,6 +570,7 @@ impl WorkflowWorker {
             reason: Some(reason),
             revision,
             epoch: 0,
+            is_interrupted: false,
             last_status: None,
         };
         self.reporter.set_inactive(id, inactive);
@@ -536,11 +579,7 @@ impl WorkflowWorker {
     /// Schedules a failed workflow's restart with exponential backoff, and returns the delay.
     fn schedule_restart(&mut self, id: &str, desired: DesiredWorkflow) -> Duration {
         let attempts = self.failed.get(id).map_or(0, |failed| failed.attempts) + 1;
-        let factor = 1 << (attempts - 1).min(10);
-        let delay = RESTART_BACKOFF
-            .0
-            .saturating_mul(factor)
-            .min(RESTART_BACKOFF.1);
+        let delay = restart_delay(attempts);
         let failed = FailedWorkflow {
             desired,
             attempts,
@@ -563,14 +602,17 @@ impl WorkflowWorker {
             return;
         };
         self.backend.remove(&running.workflow);
-        let (revision, was_draining) = (running.desired.revision, running.is_draining);
+        let (revision, was_draining) = (running.started.revision, running.is_draining);
         let (state, reason) = match outcome {
             WorkflowOutcome::Completed => (WorkflowState::Completed, None),
             WorkflowOutcome::Stopped => (WorkflowState::Stopped, None),
             WorkflowOutcome::Failed { error } => (WorkflowState::Failed, Some(error)),
         };
         let has_failed = state == WorkflowState::Failed;
-        if has_failed {
+        let falls_back = reason
+            .as_ref()
+            .is_some_and(|error| self.fallbacks.note_failure(&id, &running, error));
+        if has_failed && !falls_back {
             let code = hermod_api::ErrorCode::WorkflowFailed.text();
             let restart_delay = self.schedule_restart(&id, running.desired);
             tracing::error!(
@@ -580,7 +622,7 @@ impl WorkflowWorker {
                 again_in_s = restart_delay.as_secs(),
                 "workflow will be restarted"
             );
-        } else {
+        } else if !has_failed {
             tracing::info!(name: "workflow completed", workflow = id, "workflow completed");
         }
         let inactive = InactiveStatus {
@@ -588,10 +630,11 @@ impl WorkflowWorker {
             reason,
             revision,
             epoch,
+            is_interrupted: false,
             last_status: Some(final_status(&self.context, &running.workflow)),
         };
         self.desired.record_end(&id, &inactive);
-        if has_failed {
+        if has_failed && !falls_back {
             // Shown until the workflow is retried.
             self.reporter.set_inactive(&id, inactive.clone());
         }
@@ -638,6 +681,12 @@ impl WorkflowWorker {
         }
         self.orphans.stop(deadline).await;
     }
+}
+
+/// Returns how long to wait after a number of failed attempts in a row.
+fn restart_delay(attempts: u32) -> Duration {
+    let (initial, max) = RESTART_BACKOFF;
+    initial.saturating_mul(1 << (attempts - 1).min(10)).min(max)
 }
 
 /// Waits for a change that affects workflow assignment. Status reports from other workers do not.

@@ -16,7 +16,8 @@ use hermod_storage::channel::{RpcHandler, RpcRequest};
 use serde::de::DeserializeOwned;
 
 use super::{
-    jobs::JobService, retained, sink_controls, tables, taps::TapViewerRegistry, waits::WaitRegistry,
+    edits, jobs::JobService, retained, sink_controls, tables, taps::TapViewerRegistry,
+    waits::WaitRegistry,
 };
 use crate::{
     cluster::unreplicated,
@@ -116,6 +117,7 @@ impl NodeRequestHandler {
             NodeRuntimeRequest::ResendJob { workflow, command } => {
                 to_json(&retained::command_job(context, &workflow, command).await?)
             }
+            NodeRuntimeRequest::PlanEdit(edit) => to_json(&edits::plan_here(self, edit).await),
             NodeRuntimeRequest::Queue(call) => {
                 to_json(&super::queues::call_local(context, call).await)
             }

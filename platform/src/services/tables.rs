@@ -7,11 +7,11 @@ use hermod_storage::{ObjectPrecondition, ReadConsistency, StoreTransaction};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::plans::stored_plan;
 use crate::{
     base::error::from_registry_error,
     cluster::rpc::{self, NodeRuntimeRequest, NodeTableRequest},
     context::PlatformContext,
+    scheduler::plans::stored_plan,
     scheduler::{
         cluster_status::{self, WorkflowOwner},
         stored_tables,

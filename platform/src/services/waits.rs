@@ -20,19 +20,21 @@ use hermod_engine::{
     Workflow,
     internal::{CutoverError, EndedTables, copies_alike, finish_copy, wait_for_cutover},
 };
+use hermod_model::document::WorkflowRef;
 use hermod_storage::ObjectKind;
 use tokio::{
     sync::{Notify, watch},
     time::timeout,
 };
 
-use super::{plans::stored_plan, tables::unavailable};
+use super::tables::unavailable;
 use crate::{
     base::error::from_registry_error,
     cluster::rpc::{self, NodeRuntimeRequest},
     context::PlatformContext,
     scheduler::{
         cluster_status::{self, WorkflowOwner},
+        plans::stored_plan,
         stored_tables,
     },
 };
@@ -47,6 +49,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 const WAITS_MAX: usize = 64;
 
 const NOT_STARTED: &str = "the workflow to start";
+const NOT_LATEST: &str = "the workflow's latest version to start";
 
 /// The waits on this node, by ID.
 #[derive(Default)]
@@ -83,13 +86,26 @@ impl WaitRegistry {
             return Ok(waiting(NOT_STARTED));
         };
 
+        let latest = WorkflowRef::from(&stored.document).version();
+        let source = status.source.as_ref();
+        let pending = source.and_then(|source| source.more.pending_version.as_ref());
+        if let Some(pending) = pending.filter(|pending| Some(pending.version) >= latest) {
+            return Ok(blocked(&format!(
+                "version {} cannot start: {}",
+                pending.version, pending.reason
+            )));
+        }
+
         let reason = status.reason.as_deref().unwrap_or_default();
         match status.state {
-            WorkflowState::Failed => {
-                return Ok(blocked(&format!("the workflow has failed: {reason}")));
-            }
             WorkflowState::Waiting if !reason.is_empty() => {
                 return Ok(waiting(&format!("{NOT_STARTED}: {reason}")));
+            }
+            _ if status.version.is_some() && status.version < latest => {
+                return Ok(waiting(NOT_LATEST));
+            }
+            WorkflowState::Failed => {
+                return Ok(blocked(&format!("the workflow has failed: {reason}")));
             }
             WorkflowState::Completed => {
                 return finish_completed(context, workflow, status.dead_letters.unwrap_or(0)).await;
@@ -139,7 +155,7 @@ impl WaitRegistry {
             Some(known) => known,
             // I12: a run that is about to be replaced says nothing about a table or sink just added.
             None if !copies_alike(running.plan(), &stored_plan(context, workflow).await?) => {
-                return Ok(waiting("the workflow's latest version to start"));
+                return Ok(waiting(NOT_LATEST));
             }
             None => self.start(context, running)?,
         };

@@ -192,6 +192,13 @@ impl Sink for GuardedSink {
         self.sink.identify_rows(messages).await
     }
 
+    async fn find_missing_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<bool>, ConnectorError> {
+        self.sink.find_missing_rows(messages).await
+    }
+
     async fn flush(&mut self) -> Result<(), ConnectorError> {
         self.sink.flush().await
     }

@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::{
     AuditAction, MetadataRegistry, REFERENCES_MAX, RegistryEntity, RegistryError,
+    backlog_orders::{self, VersionOrders},
     connection::usage_marker,
     decode,
     draft::draft_key,
@@ -159,7 +160,13 @@ impl MetadataRegistry {
         write: WorkflowWrite,
         connectors: Vec<ConnectorWrite>,
     ) -> Result<SavedWorkflow, RegistryError> {
-        self.save(id, write, connectors, SaveKind::Edit).await
+        self.save(
+            id,
+            write,
+            connectors,
+            SaveKind::Edit(VersionOrders::default()),
+        )
+        .await
     }
 
     /// Atomically saves a workflow that is declared in a file, together with sources and sinks.
@@ -228,8 +235,7 @@ impl MetadataRegistry {
         }
         let transaction = self.with_connectors(transaction, &connectors).await?;
         let transaction = transaction.and(match kind {
-            SaveKind::Edit => StoreTransaction::new(),
-            SaveKind::ForBacklog => super::backlog_update::request(id, version, record.time_ms),
+            SaveKind::Edit(request) => backlog_orders::record(self, id, version, request).await?,
             SaveKind::Declared(extra_changes) => extra_changes,
         });
         let transaction = with_references(transaction, &document, &previous, &connectors)?;
@@ -472,9 +478,7 @@ pub const DRAINING: &str = "draining";
 pub const MANAGED_FIELDS: [&str; 3] = ["version", "changed_by", DRAINING];
 
 pub(super) enum SaveKind {
-    Edit,
-    /// An edit whose steps also apply to the backlog.
-    ForBacklog,
+    Edit(VersionOrders),
     /// A workflow from a file, with further changes for the same transaction.
     Declared(StoreTransaction),
 }

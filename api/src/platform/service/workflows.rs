@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use async_trait::async_trait;
+use hermod_model::resources::{EditPlan, EditRequest};
 use hermod_sdk::{Message, SourceCommand};
 use hermod_storage::StoreTransaction;
 use serde_json::Value;
@@ -44,6 +45,23 @@ pub trait WorkflowService: Send + Sync + 'static {
     #[doc(hidden)]
     fn supports_backlog_updates(&self) -> bool {
         false
+    }
+
+    /// Returns whether every such node can discard or hand over the backlog of a removed sink.
+    #[doc(hidden)]
+    fn supports_sink_orders(&self) -> bool {
+        false
+    }
+
+    /// Returns what saving a bundle would do to the messages that its workflow has accepted.
+    #[doc(hidden)]
+    async fn plan_edit(
+        &self,
+        _workflow: &str,
+        _bundle: &Value,
+        _request: &EditRequest,
+    ) -> EditPlan {
+        EditPlan::default()
     }
 
     /// Parses the text of a workflow file.

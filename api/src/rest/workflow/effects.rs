@@ -1,16 +1,16 @@
 //! Says what an action on a workflow would do, from the capabilities of its sources and sinks.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use hermod_engine::{BufferPlan, SinkPlan, WorkflowPlan};
 use hermod_model::{
     document::BundleRef,
-    resources::{ActionEffect, ActionPreview},
+    resources::{ActionEffect, ActionPreview, EditRequest},
 };
 use hermod_sdk::{DeliveryGuarantee, SourceContext, SourceOpener, TableEventKind};
 use serde_json::Value;
 
-use super::backlog::{BacklogDecision, BacklogOptions, recent_status};
+use super::edit::PlannedEdit;
 use crate::{
     http::problem::HttpProblem,
     platform::{WorkflowState, extended::ExtendedWorkflowStatus},
@@ -35,6 +35,9 @@ pub(crate) const ACTION: QueryParameter = QueryParameter {
     summary: "The action",
     is_required: true,
 };
+
+/// A preview does not wait longer than this for the owner's counts.
+const OWNER_TIMEOUT: Duration = Duration::from_secs(2);
 
 const NOT_RUNNING: &str = "The workflow is not running.";
 
@@ -68,7 +71,10 @@ pub(crate) async fn preview(
     };
 
     if let Some(only) = request.query_param("sink") {
-        if BundleRef::from(&facts.bundle).sink(only).is_none() {
+        let mut running = facts.status.iter().flat_map(|status| &status.sinks);
+        if BundleRef::from(&facts.bundle).sink(only).is_none()
+            && !running.any(|sink| sink.id == only)
+        {
             return Err(not_found(format!("the workflow has no sink `{only}`")));
         }
         preview
@@ -79,24 +85,31 @@ pub(crate) async fn preview(
 }
 
 async fn apply_to_backlog(context: &ApiContext, id: &str, bundle: &Value) -> ActionPreview {
-    let options = BacklogOptions {
-        is_requested: true,
-        is_rollback: false,
+    let orders = EditRequest {
+        applies_to_backlog: true,
+        ..EditRequest::default()
     };
-    match BacklogDecision::new(context, id, bundle, options)
-        .await
-        .map(|decision| decision.effect)
-    {
-        Err(refusal) => ActionPreview::refused(format!("Not possible: {refusal}.")),
-        Ok(None) => {
+    let plan = PlannedEdit::new(context, id, bundle, orders).await.plan;
+    match (plan.refusal, plan.backlog) {
+        (Some(refusal), _) => ActionPreview::refused(format!("Not possible: {refusal}.")),
+        (None, None) => {
             ActionPreview::refused("No undelivered message has the steps of an earlier version.")
         }
-        Ok(Some(effect)) => ActionPreview::of([
+        (None, Some(effect)) => ActionPreview::of([
             ActionEffect::of_workflow(effect.message),
             ActionEffect::of_workflow(
                 "Messages that were already delivered, filtered out or dead-lettered are not processed again.",
             ),
         ]),
+    }
+}
+
+/// Returns the owner's status, or its last report if it is slow to respond.
+async fn recent_status(context: &ApiContext, id: &str) -> Option<ExtendedWorkflowStatus> {
+    let workflows = &context.platform.workflows;
+    match tokio::time::timeout(OWNER_TIMEOUT, workflows.status(id)).await {
+        Ok(Ok(status)) => status,
+        _ => workflows.statuses_of(&[id]).await.pop(),
     }
 }
 
@@ -170,9 +183,9 @@ impl WorkflowFacts {
         );
         let sinks = self.sinks().map(|sink| {
             let predicate = if keeps_rows(sink) && self.has_tables() {
-                "applies the changes again, except to rows that have a newer change outside the selection."
+                "applies the latest change of each row again, except to rows that have a newer one outside the selection."
             } else if keeps_rows(sink) && sink.factory.terms().requests.is_none() {
-                "writes the messages again. One whose row has a newer message outside the selection becomes a dead letter instead. A table without a key gets duplicates."
+                "writes the latest messages of each row again. One whose row has a newer message outside the selection becomes a dead letter instead, unless the row is missing. A table without a key gets duplicates."
             } else {
                 "receives every message again, with its original ID and after newer ones. A receiver that deduplicates by ID may drop it."
             };
@@ -196,12 +209,6 @@ impl WorkflowFacts {
                     "misses changes, so their tables are marked as diverged.",
                 ));
             }
-            if sink.trouble.is_some() || sink.more.paused {
-                effects.push(ActionEffect::of_sink(
-                    &sink.id,
-                    "may show the messages in its backlog until it is connected and resumed.",
-                ));
-            }
         }
 
         if self
@@ -211,7 +218,7 @@ impl WorkflowFacts {
             .any(|sink| sink.more.operator.is_some())
         {
             effects.push(ActionEffect::of_workflow(
-                "Messages that wait before or in a stateful step are not skipped.",
+                "Messages that a stateful step already holds are not skipped, nor are those in front of one that also feeds another sink.",
             ));
         }
         if self.has_ring() {

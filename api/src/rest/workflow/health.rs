@@ -20,7 +20,7 @@ pub(super) enum WorkflowHealth {
     Unknown,
     Retrying,
     Waiting,
-    /// It would be running or completed, but it has open dead letters.
+    /// It would be running or completed, but it has open dead letters, or its latest version cannot start.
     Degraded,
     Starting,
     /// It is running, whether or not messages arrive.
@@ -61,6 +61,7 @@ impl WorkflowHealth {
         match health {
             Self::Running | Self::Completed if has_diverged_tables(status) => Self::Diverged,
             Self::Running | Self::Completed if has_dead_letters(status) => Self::Degraded,
+            Self::Running | Self::Starting if has_pending_version(status) => Self::Degraded,
             _ => health,
         }
     }
@@ -131,6 +132,11 @@ impl WorkflowHealth {
 
 fn has_dead_letters(status: &ExtendedWorkflowStatus) -> bool {
     status.dead_letters.is_some_and(|count| count > 0)
+}
+
+fn has_pending_version(status: &ExtendedWorkflowStatus) -> bool {
+    let source = status.source.as_ref();
+    source.is_some_and(|source| source.more.pending_version.is_some())
 }
 
 fn has_diverged_tables(status: &ExtendedWorkflowStatus) -> bool {

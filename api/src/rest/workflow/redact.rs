@@ -95,6 +95,9 @@ impl Redact for ExtendedWorkflowStatus {
             if let Some(outage) = &mut source.released.trouble {
                 summarize(&mut outage.blocked, source.more.cause);
             }
+            if let Some(pending) = &mut source.more.pending_version {
+                hide(&mut pending.reason);
+            }
             // The warning about diverged tables has only their names.
             let tables = source.more.tables.as_ref();
             let diverged = tables.and_then(TableSummary::describe_divergence);

@@ -3,13 +3,12 @@
 //! The version is compared with what is stored now, not with the latest version, so a rollback also
 //! undoes a change that the history lacks. Everything is saved in one transaction.
 
-mod backlog;
 mod part;
 mod secrets;
 
 use std::sync::Arc;
 
-use hermod_model::resources::{RolledBackWorkflow, WithDocument};
+use hermod_model::resources::{EditPlan, EditRequest, RolledBackWorkflow, WithDocument};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition,
@@ -20,9 +19,9 @@ use serde_json::{Map, Value};
 
 use self::part::RollbackPart;
 use super::{
-    backlog::{BacklogDecision, BacklogOptions},
     buffer::ensure_order_is_kept,
     checks::{bundle_findings, reject_errors},
+    edit::{PlannedEdit, requested_orders},
     load_view,
     version::{part_label, part_name},
 };
@@ -51,11 +50,13 @@ pub(crate) async fn preview(
     };
     let plan = RollbackPlan::load(&context, &request, &options).await?;
     let version = plan.record.version;
-    let backlog = plan
-        .decide_backlog(&context, request.id(), &options)
-        .await?;
+    let mut edit = plan.plan_edit(&context, &request, &options).await?;
+    if !request.query_flag("with_refusal") {
+        edit = edit.accepted()?;
+    }
     let mut preview = RollbackPreview {
-        backlog: backlog.effect,
+        backlog: edit.plan.backlog.clone(),
+        plan: edit.plan,
         changes: Vec::new(),
         not_restored: plan.unrecorded,
     };
@@ -82,6 +83,10 @@ pub(crate) async fn roll_back(
     options.secrets.retain(|_, secret| !secret.is_empty());
 
     let plan = RollbackPlan::load(&context, &request, &options).await?;
+    let edit = plan
+        .plan_edit(&context, &request, &options)
+        .await?
+        .accepted()?;
     ensure_unchanged(&context, &request).await?;
 
     let (parts, mut report) = plan.select(&options);
@@ -93,8 +98,8 @@ pub(crate) async fn roll_back(
     let document = plan.record.document.clone();
     let _claim = validate_and_claim(&context, &request, &document, &connectors).await?;
 
-    let backlog = plan.decide_backlog(&context, id, &options).await?;
-    report.backlog.clone_from(&backlog.effect);
+    report.backlog.clone_from(&edit.plan.backlog);
+    report.plan.clone_from(&edit.plan);
 
     let mut audit = request
         .audit(AuditKind::WorkflowRollback)
@@ -110,8 +115,7 @@ pub(crate) async fn roll_back(
         ends_draft: false,
         audit,
     };
-    backlog
-        .save(&context, id, write, connectors)
+    edit.save(&context, id, write, connectors)
         .await
         .map_err(precondition_failed)?;
 
@@ -144,8 +148,6 @@ impl RollbackPlan {
             parts: Vec::new(),
             unrecorded: Vec::new(),
         };
-
-        backlog::ensure_none_is_left(context, request.id(), &plan.record).await?;
 
         let Some(mut snapshots) = version_connectors(registry, request.id(), number).await? else {
             for current in snapshot_connectors(registry, &plan.record.document, &[]).await? {
@@ -184,6 +186,7 @@ impl RollbackPlan {
         let mut report = RollbackReport {
             to: version,
             backlog: None,
+            plan: EditPlan::default(),
             restored: Vec::new(),
             not_restored: self.unrecorded.clone(),
         };
@@ -204,12 +207,12 @@ impl RollbackPlan {
         (selected, report)
     }
 
-    async fn decide_backlog(
+    async fn plan_edit(
         &self,
         context: &ApiContext,
-        id: &str,
+        request: &ApiRequest,
         options: &RollbackRequest,
-    ) -> Result<BacklogDecision, HttpProblem> {
+    ) -> Result<PlannedEdit, HttpProblem> {
         let (parts, _) = self.select(options);
         let keys: Vec<ObjectKey> = parts.iter().map(|part| part.target.key()).collect();
         let changes: Vec<_> = keys
@@ -218,11 +221,12 @@ impl RollbackPlan {
             .collect();
         let bundle = dependents::bundle_with(context, &self.record.document, &changes).await?;
 
-        let options = BacklogOptions {
-            is_requested: options.apply_to_backlog,
+        let mut orders = EditRequest {
             is_rollback: true,
+            ..requested_orders(request)?
         };
-        Ok(BacklogDecision::new(context, id, &bundle, options).await?)
+        orders.applies_to_backlog |= options.apply_to_backlog;
+        Ok(PlannedEdit::new(context, request.id(), &bundle, orders).await)
     }
 
     /// Finds misspelled names, which would otherwise restore what was meant to be kept.

@@ -232,6 +232,15 @@ impl SqlSinkConnection for MysqlSinkConnection {
         Ok(self.query_as_text(&query).await?.is_empty())
     }
 
+    async fn may_have_row(
+        &mut self,
+        table: &SqlTargetTable,
+        key: &[(hermod_sdk::Text, String)],
+    ) -> Result<bool, ConnectorError> {
+        let query = table.row_query(key, |name| self.quoted(name), quote_literal);
+        Ok(!self.query_as_text(&query).await?.is_empty())
+    }
+
     async fn indexes(
         &mut self,
         table: &SqlTargetTable,

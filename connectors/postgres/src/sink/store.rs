@@ -291,6 +291,16 @@ impl SqlSinkConnection for PgStoreConnection {
         Ok(rows.map_err(connector_error)?.is_empty())
     }
 
+    async fn may_have_row(
+        &mut self,
+        table: &SqlTargetTable,
+        key: &[(hermod_sdk::Text, String)],
+    ) -> Result<bool, ConnectorError> {
+        let query = table.row_query(key, |name| self.quoted(name), crate::quote::literal);
+        let rows = self.client.query_typed(&query, &[]).await;
+        Ok(!rows.map_err(connector_error)?.is_empty())
+    }
+
     async fn indexes(
         &mut self,
         table: &SqlTargetTable,

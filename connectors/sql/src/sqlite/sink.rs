@@ -45,6 +45,13 @@ impl Sink for SqliteSink {
         self.0.identify_rows(messages).await
     }
 
+    async fn find_missing_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<bool>, ConnectorError> {
+        self.0.find_missing_rows(messages).await
+    }
+
     async fn flush(&mut self) -> Result<(), ConnectorError> {
         // Nothing is buffered: `write` returns after the commit.
         Ok(())

@@ -9,7 +9,9 @@ use hermod_wal::{LogReadLimit, LogStreamRecord, Seq, StreamId};
 use super::FileBuffer;
 use crate::{
     buffer::{BlockFilter, BufferEntry, BufferRead, BufferReadError, ChunkLimit, LostRange},
-    storage::{block, envelope, log::DataLog, row_schemas::BufferRowSchemas},
+    storage::{
+        block, envelope, log::DataLog, row_schemas::BufferRowSchemas, sink_renames::SinkRenames,
+    },
 };
 
 /// A reader within this many records of the log's end is served from memory, without a blocking thread.
@@ -28,6 +30,7 @@ pub(crate) struct FileBufferReader {
     name: Text,
     stream: StreamId,
     row_schemas: Arc<BufferRowSchemas>,
+    renames: Arc<SinkRenames>,
     // Moved out while a blocking thread uses it. After a canceled read, it is recreated at `next`.
     reader: Option<hermod_wal::LogStreamReader>,
     next: u64,
@@ -43,6 +46,7 @@ impl FileBufferReader {
             name: buffer.name.clone(),
             stream: buffer.stream,
             row_schemas: buffer.row_schemas.clone(),
+            renames: buffer.renames.clone(),
             reader: None,
             next: from,
             block_filter,
@@ -101,11 +105,13 @@ impl FileBufferReader {
         {
             let envelope = envelope::decode(&record.payload, &find_schema)
                 .map_err(|error| self.unreadable_error(error))?;
-            entries.push(BufferEntry {
+            let mut entry = BufferEntry {
                 seq: record.seq.0,
                 message: envelope.message,
                 replay: envelope.replay,
-            });
+            };
+            entry.follow_renames(&self.renames, &self.name);
+            entries.push(entry);
         }
         Ok(BufferRead::Entries(entries))
     }

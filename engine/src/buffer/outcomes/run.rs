@@ -1,14 +1,12 @@
 //! The workflow version and the sinks under which messages were accepted.
 
-use std::collections::BTreeSet;
-
 use hermod_sdk::Text;
 use serde::{Deserialize, Serialize};
 
 use super::upstream::UpstreamSteps;
 use crate::{
-    graph::stateful_kind,
-    plan::{ExecutionPlan, GraphDocument},
+    graph::{sinks_after, stateful_kind},
+    plan::ExecutionPlan,
 };
 
 /// One or more consecutive runs of a workflow version.
@@ -36,7 +34,10 @@ impl RunRecord {
     pub(super) fn new(plan: &ExecutionPlan, from: u64, upstream: UpstreamSteps) -> Self {
         let sinks = plan.sinks.iter().map(|sink| RunSink {
             id: sink.id.clone(),
-            feeds: stateful_kind(sink.kind).map(|_| sinks_after(&plan.graph, &sink.id)),
+            feeds: stateful_kind(sink.kind).map(|_| {
+                let sinks = sinks_after(&plan.graph, &sink.id).into_iter();
+                sinks.map(|sink| sink.to_owned().into()).collect()
+            }),
         });
         Self {
             from,
@@ -59,23 +60,4 @@ impl RunRecord {
             .filter(|sink| sink.feeds.is_none())
             .all(|sink| ids.contains(&sink.id) || fed.contains(&&sink.id))
     }
-}
-
-fn sinks_after(graph: &GraphDocument, step: &str) -> Vec<Text> {
-    let mut reached = BTreeSet::new();
-    let mut pending = vec![step];
-    while let Some(step) = pending.pop() {
-        for edge in &graph.edges {
-            if edge.source_id == step && reached.insert(edge.target_id.as_str()) {
-                pending.push(edge.target_id.as_str());
-            }
-        }
-    }
-
-    graph
-        .nodes
-        .iter()
-        .filter(|node| node.kind == "sink" && reached.contains(node.id.as_str()))
-        .map(|node| node.ref_id.as_str().into())
-        .collect()
 }

@@ -61,7 +61,7 @@ impl SkipStore {
         let value = serde_json::to_vec(&skip).expect("a skip has only a string and a number");
         let build_batch = || {
             let mut batch = Batch::new();
-            batch.set(&format!("{}{sink}", prefix(&self.workflow)), &value);
+            batch.set(&keys::skip(&self.workflow, sink), &value);
             // I8: users skip a backlog to free disk space.
             batch.reserved();
             batch
@@ -86,7 +86,7 @@ impl SkipStore {
 }
 
 /// Returns where each sink's latest skip in the buffer `stream` ends.
-pub(super) fn load(log: &Log, workflow: &str, stream: &str) -> BTreeMap<Text, u64> {
+pub(crate) fn load(log: &Log, workflow: &str, stream: &str) -> BTreeMap<Text, u64> {
     let prefix = prefix(workflow);
     log.registers(&prefix)
         .into_iter()
@@ -102,5 +102,5 @@ pub(super) fn load(log: &Log, workflow: &str, stream: &str) -> BTreeMap<Text, u6
 
 /// Returns the prefix of the registers that hold a workflow's skips.
 pub(super) fn prefix(workflow: &str) -> String {
-    keys::outcomes(workflow, "skipped/")
+    keys::skip(workflow, "")
 }

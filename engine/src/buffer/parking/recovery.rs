@@ -40,6 +40,7 @@ impl RecoveredProgress {
         let log = buffer.log();
         let mut recovered = Self::default();
         let mut streams = parked::streams(log, buffer.name());
+        let renames = buffer.renames();
 
         for (sink, &cursor) in plan.sinks.iter().zip(cursors) {
             let backlog = cursor..buffer.bounds().1;
@@ -72,7 +73,9 @@ impl RecoveredProgress {
                 is_changed: false,
                 backlog_update,
             };
-            for info in streams.extract_if(.., |info| *parked::sink_of(info) == *sink.id) {
+            for info in streams.extract_if(.., |info| {
+                *renames.of_parked(parked::sink_of(info)) == *sink.id
+            }) {
                 let is_committed = |seq: u64| seq < cursor || settled.contains(seq);
                 recovered.add_stream(&mut lot, &info, oldest.unwrap_or(cursor), is_committed)?;
             }

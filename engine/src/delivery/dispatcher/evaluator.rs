@@ -44,6 +44,7 @@ pub(crate) use context::EvaluatorContext;
 use deferred::DeferredObserver;
 use fetches::LookupFetches;
 use gaps::RouteGaps;
+use intervention::push_stand_in;
 pub(crate) use parallel::{EvaluatedPart, ParallelEvaluator};
 
 /// I9: output size at which a chunk ends early. Steps can turn a MiB of small messages into
@@ -91,7 +92,7 @@ pub(crate) struct ChunkEvaluator {
     compute: Option<Arc<ComputePool>>,
     is_busy: bool,
     failures: FailureRecorder,
-    progress: Arc<DeliveryProgress>,
+    cx: EvaluatorContext,
 }
 
 /// The part of an evaluator that runs the steps. It never writes to the log, because it can outlive
@@ -99,6 +100,7 @@ pub(crate) struct ChunkEvaluator {
 struct GraphEvaluator {
     versions: GraphVersions,
     only_replays: bool,
+    is_in_turn: bool,
     transactions: TransactionalSources,
     sinks: Arc<[Text]>,
     crash_watch: Option<CrashWatch>,
@@ -167,8 +169,8 @@ impl ChunkEvaluator {
             compute: cx.versions.computes().then(|| cx.compute.clone()),
             is_busy: false,
             failures: FailureRecorder::new(&cx),
-            progress: cx.progress.clone(),
-            graph: Some(Box::new(GraphEvaluator::new(cx))),
+            graph: Some(Box::new(GraphEvaluator::new(cx.clone()))),
+            cx,
         }
     }
 
@@ -188,7 +190,19 @@ impl ChunkEvaluator {
         enabled_sinks: SinkSet,
     ) -> Result<EvaluatedChunk, StopReason> {
         let first = entries.first().map_or(0, BufferEntry::first_seq);
-        let (chunk, failures) = self.run_steps(entries, enabled_sinks).await?;
+        let candidates = self
+            .cx
+            .rerouting
+            .candidates(&self.cx, &entries, enabled_sinks);
+
+        let (chunk, mut failures) = self.run_steps(entries, enabled_sinks).await?;
+        if !candidates.is_empty() {
+            let missed = self
+                .cx
+                .rerouting
+                .find_missed(&self.cx, candidates, chunk.next);
+            failures.extend(Box::pin(missed).await?);
+        }
         self.failures.record(failures).await?;
 
         // After the dead letters, so that a failed message never appears as filtered.
@@ -197,7 +211,7 @@ impl ChunkEvaluator {
                 &(first..chunk.next),
                 &chunk.records,
                 enabled_sinks,
-                self.progress.outcomes(),
+                self.cx.progress.outcomes(),
             );
         }
         Ok(chunk)
@@ -216,7 +230,7 @@ impl ChunkEvaluator {
         Ok(chunk)
     }
 
-    async fn run_steps(
+    pub(super) async fn run_steps(
         &mut self,
         entries: Vec<BufferEntry>,
         enabled_sinks: SinkSet,
@@ -248,7 +262,7 @@ impl ChunkEvaluator {
             &(part.first..part.chunk.next),
             &part.chunk.records,
             part.sinks,
-            self.progress.outcomes(),
+            self.cx.progress.outcomes(),
         );
         Ok(part.chunk)
     }
@@ -269,6 +283,7 @@ impl GraphEvaluator {
             crash_watch: cx.crash_watch.filter(|_| cx.versions.computes()),
             versions: cx.versions,
             only_replays: cx.only_replays,
+            is_in_turn: cx.is_in_turn,
             transactions: cx.transactions,
             sinks: cx.sinks,
             status: cx.status,
@@ -300,6 +315,10 @@ impl GraphEvaluator {
     }
 
     /// Evaluates entries for the given sinks.
+    #[expect(
+        clippy::too_many_lines,
+        reason = "one loop, with the state that it carries"
+    )]
     async fn evaluate(
         &mut self,
         entries: Vec<BufferEntry>,
@@ -321,7 +340,8 @@ impl GraphEvaluator {
         let mut slice_start = Instant::now();
         // A chunk usually has a single graph version; its counts are accumulated and published
         // together.
-        let mut current: Option<Arc<GraphVersion>> = None;
+        let versions = self.versions.clone();
+        let mut current: Option<&GraphVersion> = None;
         let (mut entries, mut next) = (entries.into_iter(), end);
         while !(has_steps && meter.is_full(&records))
             && let Some(entry) = entries.next()
@@ -332,42 +352,48 @@ impl GraphEvaluator {
             if has_steps && let Some(entry_position) = &entry.message.position {
                 source_position::merge(&mut position, entry_position);
             }
-            let Some(version) = self.versions.for_seq(entry.seq) else {
+            let Some(version) = versions.for_seq(entry.seq).map(Arc::as_ref) else {
                 continue;
             };
-            let version = match current.take() {
-                Some(current) if Arc::ptr_eq(&current, version) => current,
-                previous => {
-                    self.switch_version(previous, version.clone(), enabled_sinks, end)
-                        .await?
-                }
-            };
-            self.prepare_decoder(&entry, &version).await?;
             let mut output = ChunkOutput {
                 records: &mut records,
                 failures: &mut failures,
             };
-            let (following, sinks) = (entries.as_slice(), enabled_sinks);
-            if let Some(key) = self.crash_key(&entry) {
-                self.evaluate_guarded(entry, key, following, &version, sinks, &mut output)
-                    .await?;
-            } else if version.has_lookups {
-                self.evaluate_with_lookups(entry, None, following, &version, sinks, &mut output)
-                    .await?;
-            } else {
-                self.evaluate_one(entry, &version, enabled_sinks, &mut output);
+            let mut sinks = enabled_sinks;
+            if has_steps {
+                sinks = self.bypass_for_skips(&entry, version, sinks, &mut output);
+                if sinks.is_empty() && !enabled_sinks.is_empty() {
+                    continue;
+                }
             }
+
+            let is_switch = current.is_none_or(|current| !std::ptr::eq(current, version));
+            if is_switch {
+                self.end_version(current.take());
+            }
+            let encoded = is_switch.then_some(enabled_sinks);
+            if has_steps && !self.prepare(&entry, version, encoded, sinks).await? {
+                push_stand_in(&entry, sinks, &mut output);
+                continue;
+            }
+            if is_switch {
+                self.begin_version(version, enabled_sinks, end);
+                current = Some(version);
+            }
+
+            let following = entries.as_slice();
+            self.evaluate_entry(entry, following, version, sinks, &mut output)
+                .await?;
             if has_steps && slice_start.elapsed() > TURN {
                 // Yield to other tasks, however long a program takes per message.
                 tokio::task::yield_now().await;
                 slice_start = Instant::now();
             }
-            let version = current.insert(version);
             if !self.fetches.is_idle() && self.would_wait(following, version, sinks).await {
                 break;
             }
         }
-        self.end_chunk(current.as_deref(), next..end);
+        self.end_chunk(current, next..end);
         let chunk = EvaluatedChunk {
             records,
             next,
@@ -378,17 +404,57 @@ impl GraphEvaluator {
         Ok((chunk, failures))
     }
 
-    async fn prepare_decoder(
+    async fn evaluate_entry(
+        &mut self,
+        entry: BufferEntry,
+        following: &[BufferEntry],
+        version: &GraphVersion,
+        sinks: SinkSet,
+        output: &mut ChunkOutput<'_>,
+    ) -> Result<(), StopReason> {
+        if let Some(key) = self.crash_key(&entry) {
+            self.evaluate_guarded(entry, key, following, version, sinks, output)
+                .await
+        } else if version.has_lookups {
+            self.evaluate_with_lookups(entry, None, following, version, sinks, output)
+                .await
+        } else {
+            self.evaluate_one(entry, version, sinks, output);
+            Ok(())
+        }
+    }
+
+    /// Waits until the entry's decoder is ready, and the encoders of the sinks in `encoded`.
+    /// Returns false if it is skipped meanwhile.
+    async fn prepare(
         &mut self,
         entry: &BufferEntry,
         version: &GraphVersion,
-    ) -> Result<(), StopReason> {
-        if let Some(decoder) = version.graph.decoder_of(&entry.message)
-            && self.needs_decoding(entry)
-        {
-            prepare(decoder, &entry.message, self.outage_reporter()).await?;
+        encoded: Option<SinkSet>,
+        sinks: SinkSet,
+    ) -> Result<bool, StopReason> {
+        let decoder = version
+            .graph
+            .decoder_of(&entry.message)
+            .filter(|_| self.needs_decoding(entry));
+        if decoder.is_none() && encoded.is_none() {
+            return Ok(true);
         }
-        Ok(())
+
+        let reporter = OutageReporter {
+            status: &self.status,
+            workflow: &self.workflow,
+        };
+        let preparation = async {
+            if let Some(encoded) = encoded {
+                prepare_encoders(&version.graph, encoded, reporter).await?;
+            }
+            match decoder {
+                Some(decoder) => prepare(decoder, &entry.message, reporter).await,
+                None => Ok(()),
+            }
+        };
+        self.unless_skipped(entry.seq, sinks, preparation).await
     }
 
     /// Ends a chunk whose last message used `version`. `skipped` holds the sequence numbers that
@@ -408,27 +474,6 @@ impl GraphEvaluator {
         let expected = |sink| usize::from(enabled_sinks.contains(sink)) * count;
         let sinks = 0..self.sinks.len();
         sinks.map(expected).map(Vec::with_capacity).collect()
-    }
-
-    fn outage_reporter(&self) -> OutageReporter<'_> {
-        OutageReporter {
-            status: &self.status,
-            workflow: &self.workflow,
-        }
-    }
-
-    /// Switches to another graph version for messages below `end`.
-    async fn switch_version(
-        &mut self,
-        previous: Option<Arc<GraphVersion>>,
-        version: Arc<GraphVersion>,
-        enabled_sinks: SinkSet,
-        end: u64,
-    ) -> Result<Arc<GraphVersion>, StopReason> {
-        self.end_version(previous.as_deref());
-        prepare_encoders(&version.graph, enabled_sinks, self.outage_reporter()).await?;
-        self.begin_version(&version, enabled_sinks, end);
-        Ok(version)
     }
 
     /// Records the entry's transaction membership, which sinks must preserve.
@@ -589,6 +634,7 @@ impl GraphEvaluator {
             seq,
             failure,
             replay_of,
+            is_rerouted: false,
         });
         output.failures.extend(failures);
     }

@@ -15,7 +15,7 @@ use crate::{
     buffer::progress::DeliveryProgress,
     dead_letter::{
         self, APPROVAL, DeadLetterOrigin, DeadLetterQueue, QUARANTINED, QUARANTINED_REPLAY,
-        UNDECODED, store_dead_letters_with,
+        REROUTED, UNDECODED, store_dead_letters_with,
     },
     graph::{FailureCause, SinkSet, StepFailure},
     observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
@@ -33,6 +33,8 @@ pub(super) struct FailedMessage {
     pub(super) seq: u64,
     pub(super) failure: StepFailure,
     pub(super) replay_of: Option<ReplayOf>,
+    /// Whether it concerns sinks that have already passed the message.
+    pub(super) is_rerouted: bool,
 }
 
 /// For each sink, the last unreadable message whose dead letter this run has stored. A sink that
@@ -169,8 +171,9 @@ impl FailureRecorder {
             self.progress.exclude(failed.seq..failed.seq + 1);
             let cause = failed.failure.cause;
             let seq = failed.seq;
+            let is_rerouted = failed.is_rerouted;
             let entry = self.entry(failed, time_ms);
-            if self.is_settled(seq, &entry.sinks) {
+            if !is_rerouted && self.is_settled(seq, &entry.sinks) {
                 continue;
             }
             self.log(&entry, cause);
@@ -203,10 +206,12 @@ impl FailureRecorder {
             seq,
             failure,
             replay_of,
+            ..
         } = failed;
         let (kind, attempts) = match failure.cause {
             FailureCause::Crashes(crashes) if failure.is_raw => (QUARANTINED, crashes),
             FailureCause::Crashes(crashes) => (QUARANTINED_REPLAY, crashes),
+            FailureCause::Rerouted => (REROUTED, 1),
             _ if failure.awaits_approval => (APPROVAL, 1),
             _ if failure.is_raw => (UNDECODED, 1),
             _ => ("transform", 1),
@@ -216,7 +221,10 @@ impl FailureRecorder {
         dead_letter::DeadLetterEntry {
             sinks: sinks.map(|(_, name)| name.clone()).collect(),
             message: failure.message,
-            origin: DeadLetterOrigin::Node(failure.step),
+            origin: match failure.cause {
+                FailureCause::Rerouted => DeadLetterOrigin::Sink(failure.step),
+                _ => DeadLetterOrigin::Node(failure.step),
+            },
             kind: Text::from_static(kind),
             reason: failure.reason,
             attempts: attempts.into(),
@@ -228,7 +236,7 @@ impl FailureRecorder {
 
     fn log(&mut self, entry: &dead_letter::DeadLetterEntry, cause: FailureCause) {
         let limit = match cause {
-            FailureCause::Step => &mut self.warning_log_limit,
+            FailureCause::Step | FailureCause::Rerouted => &mut self.warning_log_limit,
             FailureCause::Schema | FailureCause::Crashes(_) => &mut self.error_log_limit,
         };
         let Some(suppressed) = limit.admit() else {
@@ -238,7 +246,7 @@ impl FailureRecorder {
         let (workflow, id) = (&self.workflow, &entry.message.id);
         let (origin, reason) = (&entry.origin, &entry.reason);
         match cause {
-            FailureCause::Step => tracing::warn!(
+            FailureCause::Step | FailureCause::Rerouted => tracing::warn!(
                 %workflow, message_id = %id, %origin, %reason, suppressed,
                 "message sent to the dead-letter queue"
             ),

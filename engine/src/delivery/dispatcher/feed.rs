@@ -26,6 +26,8 @@ pub(crate) struct SinkFeed {
     catch_up_reader: Option<(BufferReader, u64)>,
     // The sink has read up to here on its own, so queued work up to this point is stale.
     caught_up_to: u64,
+    // Work that was taken, and is the next again.
+    returned: Option<SinkWork>,
     sizer: ChunkSizer,
     block_filter: Option<BlockFilter>,
 }
@@ -48,6 +50,7 @@ impl SinkFeed {
             status,
             catch_up_reader: None,
             caught_up_to: 0,
+            returned: None,
             sizer: ChunkSizer::default(),
             block_filter: None,
         }
@@ -76,9 +79,15 @@ impl SinkFeed {
 
     /// Rewinds to `cursor`, so that everything from there on is delivered again.
     pub(crate) fn restart(&mut self, cursor: u64) {
+        self.returned = None;
         self.membership.mark_lagging(self.sink);
         self.start_detached(cursor);
         self.try_reattach(cursor);
+    }
+
+    /// Makes the rest of the latest unit of work the next one.
+    pub(crate) fn put_back(&mut self, work: SinkWork) {
+        self.returned = Some(work);
     }
 
     /// Waits for the next unit of work. Returns `None` once the dispatcher has completed and all
@@ -86,6 +95,9 @@ impl SinkFeed {
     ///
     /// Not cancel-safe: a caller that drops the future must stop permanently.
     pub(crate) async fn next(&mut self) -> Result<Option<SinkWork>, StopReason> {
+        if let Some(work) = self.returned.take() {
+            return Ok(Some(work));
+        }
         if self.catch_up_reader.is_some() {
             return self.catch_up().await.map(Some);
         }
@@ -109,6 +121,9 @@ impl SinkFeed {
         &mut self,
         deadline: Option<Instant>,
     ) -> Result<Option<SinkWork>, StopReason> {
+        if let Some(work) = self.returned.take() {
+            return Ok(Some(work));
+        }
         if self.catch_up_reader.is_some() {
             return self.catch_up().await.map(Some);
         }
@@ -129,7 +144,10 @@ impl SinkFeed {
 
     /// Returns whether the dispatcher has stopped and all work is consumed.
     pub(crate) fn is_finished(&self) -> bool {
-        self.catch_up_reader.is_none() && self.queue.is_closed() && self.queue.is_empty()
+        self.returned.is_none()
+            && self.catch_up_reader.is_none()
+            && self.queue.is_closed()
+            && self.queue.is_empty()
     }
 
     /// Returns available work without waiting: first from the queue, then the work that overflowed

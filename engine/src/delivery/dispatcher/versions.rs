@@ -52,6 +52,12 @@ impl GraphVersions {
         }
     }
 
+    /// Returns the same graphs with counters of their own.
+    pub(super) fn uncounted(&self) -> Self {
+        let graphs = self.all.iter();
+        Self::new(graphs.map(|it| (it.from, it.graph.clone())).collect())
+    }
+
     /// Connects lookup steps to their sources.
     pub(crate) fn connect(&self, lookup_sources: &[LookupSource]) {
         let lookup_sources = lookup_sources.iter().map(|plan| LookupSource {

@@ -69,8 +69,16 @@ impl NewerRowGuard {
             return Ok(self.refuse(batch, &outdated));
         }
 
-        let batch = &*without_resend_marks(batch);
-        let result = self.write_unless_overtaken(tables, sink, batch).await?;
+        let arranged = Box::pin(tables.row_versions.arrange(tables, sink, batch)).await?;
+        let written = &*without_resend_marks(arranged.as_ref().map_or(batch, |it| &it.batch));
+        let mut result = SinkWriteResult::All;
+        if !written.records.is_empty() {
+            result = self.write_unless_overtaken(tables, sink, written).await?;
+        }
+        if let Some(arranged) = &arranged {
+            result = arranged.fold(result);
+        }
+
         if let SinkWriteResult::Each(outcomes) = &result
             && has_write_after_rejection(outcomes)
         {

@@ -2,12 +2,19 @@
 //!
 //! The newer messages are retained too, so the steps are rehearsed on them to find their rows. As
 //! with a replay, an outdated captured change is dropped. Any other message becomes a dead letter,
-//! because it may have fields that the newer one lacks.
+//! because it may have fields that the newer one lacks, unless the target has lost the row.
 
-use std::{collections::HashMap, hash::Hash, ops::Range, time::Duration};
+use std::{
+    collections::{BTreeSet, HashMap},
+    hash::Hash,
+    ops::Range,
+    time::Duration,
+};
 
 use hermod_model::operations::DivergenceCause;
-use hermod_sdk::{Batch, ConnectorError, Message, Sink, SinkRecord, TargetRowId, fingerprint};
+use hermod_sdk::{
+    Batch, ConnectorError, Message, Operation, Sink, SinkRecord, TargetRowId, fingerprint,
+};
 use tokio::{
     sync::Mutex,
     time::{Instant, timeout_at},
@@ -20,7 +27,6 @@ use crate::{
     buffer::BufferRead,
     delivery::dispatcher::{CHUNK_LIMIT, ChunkEvaluator},
     graph::SinkSet,
-    plan::follows_row_exits,
     primitives::stop::StopReason,
     storage::resend_mark::ResendMark,
 };
@@ -48,6 +54,10 @@ impl ResendGuard {
 /// The sequence number of each row's newest message in a part of the buffer.
 struct NewestMessages<Row> {
     rows: HashMap<Row, u64>,
+    /// The same for its newest delete.
+    deletes: HashMap<Row, u64>,
+    /// The rows that the target lacked, and that resent messages have written since.
+    restored: HashMap<Row, RestoredRow>,
     rows_max: usize,
     scanned: Range<u64>,
     /// The newest message whose row is unknown, because it is gone or the index was full (I9).
@@ -55,10 +65,20 @@ struct NewestMessages<Row> {
     used_at: Instant,
 }
 
+#[derive(Clone, Copy)]
+struct RestoredRow {
+    /// The sequence number at which that began.
+    since: u64,
+    /// That of the newest original among them.
+    original: u64,
+}
+
 impl<Row: Eq + Hash> NewestMessages<Row> {
     fn new(rows_max: usize) -> Self {
         Self {
             rows: HashMap::new(),
+            deletes: HashMap::new(),
+            restored: HashMap::new(),
             rows_max,
             scanned: 0..0,
             unknown: None,
@@ -92,6 +112,13 @@ impl<Row: Eq + Hash> NewestMessages<Row> {
             .is_some_and(|seq| *seq >= first_outside(mark))
     }
 
+    /// Returns whether a message continues the resend of a row that the target lacked.
+    fn restores(&self, row: &Row, mark: ResendMark) -> bool {
+        self.restored.get(row).is_some_and(|restored| {
+            restored.original <= mark.original && self.rows.get(row) < Some(&restored.since)
+        })
+    }
+
     fn may_have_newer(&self, mark: ResendMark) -> bool {
         self.unknown >= Some(first_outside(mark))
     }
@@ -104,6 +131,17 @@ impl<Row: Eq + Hash> NewestMessages<Row> {
             *index = Self::new(index.rows_max);
         }
     }
+}
+
+/// A resent record whose row only the target knows.
+struct ResentRow<'a> {
+    /// Its index in the batch.
+    position: usize,
+    record: &'a SinkRecord,
+    /// Whether a newer message of the same batch is about to create its row.
+    follows_write: bool,
+    row: TargetRowId,
+    mark: ResendMark,
 }
 
 /// A resent message is as old as the one that it repeats.
@@ -124,12 +162,12 @@ fn newer_seqs<'a>(records: impl Iterator<Item = &'a SinkRecord>) -> Option<Range
 }
 
 /// The entries of a captured change in the index.
-struct CapturedRow {
+pub(super) struct CapturedRow {
     /// Stands for any change of its table.
-    table: u64,
+    pub(super) table: u64,
     /// Stands for a truncate of its table.
     truncate: u64,
-    row: Option<u64>,
+    pub(super) row: Option<u64>,
 }
 
 impl CapturedRow {
@@ -155,7 +193,7 @@ impl CapturedRow {
         self.row.map(|row| !row)
     }
 
-    fn of(message: &Message) -> Self {
+    pub(super) fn of(message: &Message) -> Self {
         let table =
             fingerprint(format!("{}/{}", message.database, message.qualified_table()).as_bytes());
         Self {
@@ -176,9 +214,7 @@ impl ResendGuard {
         let captured = records
             .iter()
             .filter(|record| !is_keyed_by_target(&record.message));
-        let Some(seqs) = newer_seqs(captured).filter(|_| {
-            tables.stores_rows || tables.terms.overwrites_rows || follows_row_exits(&tables.terms)
-        }) else {
+        let Some(seqs) = newer_seqs(captured).filter(|_| tables.keeps_captured_rows()) else {
             NewestMessages::release_if_idle(&self.captured);
             return Ok(());
         };
@@ -261,22 +297,84 @@ impl ResendGuard {
                 .await
                 .map_err(fatal)?;
             for (record, row) in newer.iter().zip(identify(sink, &newer).await?) {
-                if let Some(row) = row {
-                    index.insert(row, first_seq(record.seq, &record.message));
+                let Some(row) = row else { continue };
+                let seq = first_seq(record.seq, &record.message);
+                index.insert(row, seq);
+                if record.message.operation == Operation::Delete && index.rows.contains_key(&row) {
+                    let newest = index.deletes.entry(row).or_default();
+                    *newest = seq.max(*newest);
                 }
             }
             index.scanned.end = next;
         }
 
-        Ok((0..rows.len())
-            .filter(|&position| {
-                rows[position]
-                    .zip(ResendMark::of(&batch.records[position].message))
-                    .is_some_and(|(row, mark)| {
-                        index.has_newer(&row, mark) || index.may_have_newer(mark)
-                    })
+        let mut first_writes = HashMap::new();
+        for (position, (record, row)) in batch.records.iter().zip(&rows).enumerate() {
+            if ResendMark::of(&record.message).is_none() {
+                first_writes.entry(*row).or_insert(position);
+            }
+        }
+        let resent: Vec<ResentRow<'_>> = (0..)
+            .zip(batch.records.iter().zip(rows))
+            .filter_map(|(position, (record, row))| {
+                Some(ResentRow {
+                    position,
+                    record,
+                    follows_write: first_writes
+                        .get(&row)
+                        .is_some_and(|first| *first < position),
+                    row: row?,
+                    mark: ResendMark::of(&record.message)?,
+                })
             })
-            .collect())
+            .collect();
+        Self::find_overtaken(&mut index, sink, &resent).await
+    }
+
+    /// An overtaken message is still written if the target lacks its row, and no newer one deletes that.
+    /// The newer ones may have only some of its fields.
+    async fn find_overtaken(
+        index: &mut NewestMessages<TargetRowId>,
+        sink: &mut dyn Sink,
+        resent: &[ResentRow<'_>],
+    ) -> Result<Vec<usize>, ConnectorError> {
+        let mut overtaken = BTreeSet::new();
+        let mut doubtful = Vec::new();
+        for it in resent {
+            let is_deleted = index.deletes.get(&it.row) > Some(&it.mark.original);
+            let has_newer = index.has_newer(&it.row, it.mark);
+            if index.may_have_newer(it.mark) || (has_newer && (is_deleted || it.follows_write)) {
+                overtaken.insert(it.position);
+            } else if has_newer && !index.restores(&it.row, it.mark) {
+                doubtful.push(it);
+            }
+        }
+
+        if !doubtful.is_empty() {
+            let messages: Vec<&Message> = doubtful.iter().map(|it| &it.record.message).collect();
+            let missing = sink.find_missing_rows(&messages).await?;
+            for (number, it) in doubtful.into_iter().enumerate() {
+                if missing.get(number) == Some(&true) {
+                    let restored = RestoredRow {
+                        since: it.record.seq,
+                        original: it.mark.original,
+                    };
+                    index.restored.insert(it.row, restored);
+                } else {
+                    overtaken.insert(it.position);
+                }
+            }
+        }
+
+        // Otherwise the batch is not written yet.
+        if overtaken.is_empty() {
+            for it in resent {
+                if let Some(restored) = index.restored.get_mut(&it.row) {
+                    restored.original = restored.original.max(it.mark.original);
+                }
+            }
+        }
+        Ok(overtaken.into_iter().collect())
     }
 
     /// Returns the sink's records for the next messages that an index lacks, and where they end.

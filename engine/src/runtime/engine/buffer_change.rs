@@ -6,44 +6,27 @@ use super::Engine;
 use crate::{
     buffer::{
         orphaned,
-        ownership::WorkflowOwnership,
         remote::{RemoteBufferLog, record::RemoteBufferRecord},
     },
     dead_letter::DeadLetterQueue,
-    plan::{BufferPlan, ExecutionPlan},
-    runtime::takeover::StartError,
-    storage::{cursor::StoredCursor, keys},
+    plan::ExecutionPlan,
+    runtime::{
+        takeover::StartError,
+        transition::{BacklogState, Transition},
+    },
+    storage::keys,
 };
 
 impl Engine {
-    /// Fails if a ring would take the place of a file buffer that has a backlog.
-    pub(super) fn ensure_ring_hides_nothing(
+    /// Fails if a remote buffer would take the place of a file buffer that has a backlog.
+    pub(super) fn ensure_local_buffer_drained(
         &self,
+        node_log: &Log,
         plan: &ExecutionPlan,
-        ownership: Option<&WorkflowOwnership>,
     ) -> Result<(), StartError> {
-        let (BufferPlan::Ring { .. }, Some(log)) = (&plan.buffer, &self.inner.options.log) else {
-            return Ok(());
-        };
-        // A fenced backlog is orphaned and drained.
-        let is_fenced = ownership
-            .is_some_and(|owner| orphaned::is_fenced(log, &plan.id, &owner.store, owner.since));
-        let backlog = orphaned::backlog(log, &plan.id);
-        let Some(backlog) = backlog.filter(|backlog| backlog.messages() > 0 && !is_fenced) else {
-            return Ok(());
-        };
-        let reason = format!(
-            "has {} undelivered messages; run the workflow with `buffer: {{ type: file }}` until \
-             they are delivered",
-            backlog.messages()
-        );
-        if has_cursor_of_epoch(log, &backlog) {
-            let name = keys::buffer(&plan.id);
-            return Err(StartError::Corrupt { name, reason });
-        }
-        // An earlier release has already run it with the ring, so it must keep starting.
-        tracing::warn!(workflow = %plan.id, "the workflow's previous file buffer {reason}");
-        Ok(())
+        let state = BacklogState::read(node_log, &plan.id)?;
+        let transition = Transition::plan(&state, plan, &self.orders_for(&plan.id));
+        transition.ensure_possible(&plan.id)
     }
 
     /// Fails if the workflow has data in a remote buffer other than `current`. Without a metadata
@@ -105,11 +88,4 @@ impl Engine {
             reason: format!("cannot be moved to the remote buffer: {error}"),
         })
     }
-}
-
-/// Returns whether the workflow's last run used this buffer.
-fn has_cursor_of_epoch(log: &Log, backlog: &orphaned::BufferBacklog) -> bool {
-    let cursors = log.registers(&keys::cursors(&backlog.scope)).into_iter();
-    let mut cursors = cursors.filter_map(|(_, bytes)| StoredCursor::from_bytes(&bytes));
-    cursors.any(|cursor| *cursor.stream == *backlog.stream && cursor.epoch == backlog.epoch)
 }

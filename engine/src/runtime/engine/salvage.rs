@@ -224,6 +224,7 @@ fn copy_registers(
     let original = &backlog.scope;
     let unchanged = [
         keys::epoch,
+        keys::followed_order,
         keys::key_history,
         keys::level,
         keys::replayed,
@@ -232,6 +233,7 @@ fn copy_registers(
     .into_iter()
     .filter_map(|key| Some((key(original), copy.register(&key(original))?)))
     .chain(copy.registers(&keys::oldest_parked(original, "")))
+    .chain(copy.registers(&keys::former_steps(original)))
     .chain(copy.registers(&keys::graphs(original)));
     for (name, value) in unchanged {
         batch.set(&keys::rescoped(&name, original, scope), &value);

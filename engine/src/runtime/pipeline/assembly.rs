@@ -1,6 +1,6 @@
 //! Builds a pipeline from a plan and the state that was taken over, without starting anything.
 
-use std::{mem, sync::Arc};
+use std::{collections::BTreeMap, mem, sync::Arc};
 
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -13,7 +13,7 @@ use crate::{
         WorkflowBuffer,
         checkpoint::{CheckpointSetup, Checkpointer, HandoverTerms},
         intents::SinkIntents,
-        outcomes::OutcomeLedger,
+        outcomes::{OutcomeLedger, stored_skips},
         progress::DeliveryProgress,
     },
     dead_letter::{
@@ -23,7 +23,7 @@ use crate::{
     },
     delivery::{
         FlowControl,
-        dispatcher::{EvaluatorContext, GraphVersions, TransactionalSources},
+        dispatcher::{EvaluatorContext, GraphVersions, Rerouting, TransactionalSources},
     },
     ingest::{position_tracker::IngestPositionTracker, source_mailbox::SourceMailbox},
     observe::{
@@ -75,6 +75,7 @@ impl Pipeline {
         let metrics = &options.metrics;
         let shared = PipelineShared {
             series: init_metrics(&takeover.versions, &plan, &progress, metrics),
+            limits: resources.limits,
             start_seqs: next_seqs(&buffer, dead_letters.as_ref()),
             started_ms: clock::now_ms(),
             replay_coordinator,
@@ -123,7 +124,14 @@ impl Pipeline {
         let only_replays = takeover.only_replays;
         Ok(Self {
             operators: operator_runners(&shared, log.as_ref(), metrics, &resources)?,
-            evaluator: evaluator(&shared, only_replays, compute, registration, metrics),
+            evaluator: evaluator(
+                &shared,
+                only_replays,
+                takeover.rerouting,
+                compute,
+                registration,
+                metrics,
+            ),
             shared: Arc::new(shared),
             source: source.filter(|_| !checkpoint.has_source_ended()),
             checkpoint,
@@ -131,7 +139,6 @@ impl Pipeline {
             host: resources.host,
             intents,
             gates: resources.gates,
-            limits: resources.limits,
             parked: takeover.recovered.lots,
             key_history: takeover.key_history,
             replay_tally: resources.replay_tally,
@@ -268,7 +275,10 @@ fn replay_coordinator(auto_replays: bool, is_draining_orphan: bool) -> Arc<Repla
 
 /// Creates the flow control of each sink, which continues a skip that an earlier run has accepted.
 fn flows(plan: &ExecutionPlan, scope: &str, buffer: &WorkflowBuffer) -> Vec<Arc<FlowControl>> {
-    let skips = OutcomeLedger::stored_skips(scope, buffer);
+    let skips = match buffer {
+        WorkflowBuffer::File(file) => stored_skips(file.log(), scope, file.name()),
+        WorkflowBuffer::Ring(_) => BTreeMap::new(),
+    };
     plan.sinks
         .iter()
         .map(|sink| {
@@ -325,6 +335,7 @@ fn operator_runners(
 fn evaluator(
     shared: &PipelineShared,
     only_replays: bool,
+    rerouting: Arc<Rerouting>,
     compute: Arc<ComputePool>,
     registration: Option<&CrashRegistration>,
     metrics: &EngineMetrics,
@@ -333,6 +344,8 @@ fn evaluator(
     EvaluatorContext {
         versions: shared.versions.clone(),
         only_replays,
+        is_in_turn: true,
+        rerouting,
         transactions: TransactionalSources::from_plan(plan),
         sinks: plan.sinks.iter().map(|sink| sink.id.clone()).collect(),
         dead_letters: shared.dead_letters.clone(),

@@ -8,7 +8,7 @@ use tokio::sync::{mpsc, watch};
 use super::{Pipeline, PipelineShared};
 use crate::{
     delivery::{
-        self, FeedConsumer, FeedReadAhead, KeyedDelivery, KeyedSetup, SinkDelivery, SinkShutdown,
+        self, FeedConsumer, FeedReadAhead, KeyedSetup, SinkDelivery, SinkShutdown,
         dispatcher::{
             ChunkEvaluator, ChunkPrefetcher, Dispatcher, DispatcherMembership, ParallelEvaluator,
             SINK_QUEUE_CAPACITY, SinkFeed,
@@ -61,27 +61,19 @@ impl Pipeline {
                 drain: self.shared.drain.subscribe(),
                 end: end.clone(),
             };
-            let writer = self.writer(tasks, failure_tx, index, shutdown.clone());
+            let writer = self.writer(tasks, failure_tx, index, shutdown);
             let (probes, sink) = (probes.clone(), sink.clone());
             let replay_coordinator = self.shared.replay_coordinator.clone();
             self.spawn_component(tasks, "delivery", failure_tx, async move {
-                let is_ready = async {
+                let responds = async {
                     let responds = probes.wait_for_sink(index, &sink.id, &*sink.factory).await;
                     if responds {
                         replay_coordinator.wait_until_indexed().await;
                     }
                     responds
                 };
-                let is_ready = tokio::select! {
-                    biased;
-                    is_ready = is_ready => is_ready,
-                    () = shutdown.wait_until_drained() => false,
-                };
-                if is_ready {
-                    panics::supervise(&format!("sink `{}`", sink.id), writer.run(feed)).await?;
-                }
-                // If the sink was stopped before it started, its messages stay in the buffer.
-                Ok(())
+                let description = format!("sink `{}`", sink.id);
+                panics::supervise(&description, writer.run(feed, responds)).await
             });
         }
         let dispatcher = Dispatcher {
@@ -111,12 +103,8 @@ impl Pipeline {
         let plan = &self.shared.plan;
         let sink = &plan.sinks[index];
         if let Some(lanes) = plan.lanes_of(sink) {
-            let keyed = KeyedDelivery::new(
-                delivery,
-                self.keyed_setup(index, lanes.count),
-                &plan.options_of(&sink.id),
-            );
-            return FeedConsumer::Keyed(Box::new(keyed));
+            let setup = Box::new(self.keyed_setup(index, lanes.count));
+            return FeedConsumer::Keyed(delivery, setup, plan.options_of(&sink.id));
         }
         if self.operator_at(index).is_none() {
             let lot = self.parked.get(index).filter(|lot| lot.keys() > 0);
@@ -147,7 +135,7 @@ impl Pipeline {
             lot: self.parked.get(index).cloned(),
             may_reread: is_local && self.shared.buffer.ring().is_none(),
             gates: self.gates.clone(),
-            limits: self.limits,
+            limits: self.shared.limits,
             isolates_keys: plan.options.isolates_keys,
             source_awaits_delivery: redelivers
                 && plan.acknowledge == AcknowledgmentLevel::Delivered,
@@ -210,7 +198,7 @@ impl Pipeline {
             flow: self.shared.flows[index].clone(),
             crash_watch: self.evaluator.crash_watch.clone(),
             tables: self.shared.tables.clone(),
-            limits: self.limits,
+            limits: self.shared.limits,
             steps: Arc::new(self.evaluator.clone()),
         })
     }

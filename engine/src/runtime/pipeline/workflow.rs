@@ -33,6 +33,7 @@ use crate::{
         tap::{LiveTap, TapError},
     },
     plan::{ExecutionPlan, WorkflowPlan},
+    primitives::limits::EngineLimits,
     storage::{held, keys},
 };
 
@@ -73,6 +74,10 @@ impl Workflow {
     /// Returns the next message and dead-letter sequence numbers as of the start of this run.
     pub(crate) fn start_seqs(&self) -> (u64, u64) {
         self.shared.start_seqs
+    }
+
+    pub(crate) fn limits(&self) -> EngineLimits {
+        self.shared.limits
     }
 
     pub(crate) fn series(&self) -> &RunSeries {

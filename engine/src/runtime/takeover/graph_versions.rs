@@ -1,18 +1,18 @@
-//! Decides which steps each part of a backlog gets, and stores that.
+//! Stores which steps each part of a backlog gets.
 //!
-//! A message keeps the version that accepted it, unless a user has asked for a *backlog update*, or
-//! that version can no longer run. Versions are registers rather than stream records, because a
+//! Versions are registers rather than stream records, because a
 //! long-lived record would pin its log segment and all later ones.
 
-use std::{collections::BTreeMap, ops::Range, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use hermod_wal::{Batch, Log};
 
 use super::{StartError, compile, corrupt};
 use crate::{
+    buffer::former_steps::StoredGraph,
     delivery::dispatcher::GraphVersions,
-    graph::{backlog_obstacle, stranded_lookup},
+    graph::{backlog_obstacle, stateful_kind},
     plan::{ExecutionPlan, GraphDocument},
     storage::keys,
 };
@@ -21,18 +21,16 @@ use crate::{
 const PART_BYTES: usize = 60 << 10;
 
 /// The graph versions of one buffer.
-#[derive(Default)]
-pub(super) struct GraphHistory {
+#[derive(Clone, Default)]
+pub(crate) struct GraphHistory {
     /// Each version by the first sequence number that it applies to.
     versions: BTreeMap<u64, GraphDocument>,
-    /// The registers that they were read from.
-    registers: BTreeMap<String, Bytes>,
     /// The ID of the latest backlog update that was applied, or 0.
-    pub(super) backlog_update: u64,
+    pub(crate) backlog_update: u64,
 }
 
 impl GraphHistory {
-    pub(super) fn read(log: &Log, scope: &str) -> Result<Self, StartError> {
+    pub(crate) fn read(log: &Log, scope: &str) -> Result<Self, StartError> {
         let prefix = keys::graphs(scope);
         let registers: BTreeMap<String, Bytes> = log.registers(&prefix).into_iter().collect();
 
@@ -56,42 +54,42 @@ impl GraphHistory {
             .map_or(0, u64::from_le_bytes);
         Ok(Self {
             versions,
-            registers,
             backlog_update,
         })
     }
 
-    /// Forgets the versions before a backlog, and replaces those that must or should give way to the plan's.
-    pub(super) fn update(
-        &mut self,
-        plan: &ExecutionPlan,
-        backlog: &Range<u64>,
-        requested_update: u64,
-    ) {
-        if let Some((&first, _)) = self.versions.range(..=backlog.start).next_back() {
+    /// Forgets the versions that end before a message.
+    pub(crate) fn forget_before(&mut self, seq: u64) {
+        if let Some((&first, _)) = self.versions.range(..=seq).next_back() {
             self.versions = self.versions.split_off(&first);
         }
+    }
 
-        let is_requested = requested_update > self.backlog_update;
-        self.backlog_update = self.backlog_update.max(requested_update);
-        for (from, graph) in &mut self.versions {
-            let stranded = stranded_lookup(graph, plan);
-            if *graph == plan.graph || (!is_requested && stranded.is_none()) {
-                continue;
-            }
+    pub(super) fn forget_all(&mut self) {
+        self.versions.clear();
+    }
 
-            let has_messages = backlog.start.max(*from) < backlog.end;
-            if let Some(obstacle) = backlog_obstacle(graph, &plan.graph) {
-                if has_messages {
-                    tracing::warn!(workflow = %plan.id, from, "part of the backlog keeps its steps, because {obstacle}");
-                }
-                continue;
-            }
-            if has_messages {
-                tracing::info!(workflow = %plan.id, from, removed_lookup = stranded, "the backlog gets the current steps");
-            }
-            graph.clone_from(&plan.graph);
+    pub(crate) fn rename_sink(&mut self, from: &str, to: &str) {
+        for graph in self.versions.values_mut() {
+            graph.rename_sink(from, to);
         }
+    }
+
+    pub(crate) fn has_stateful_step(&self, id: &str) -> bool {
+        let mut steps = self.versions.values().flat_map(|graph| &graph.nodes);
+        steps.any(|step| step.id == id && stateful_kind(&step.kind).is_some())
+    }
+
+    pub(crate) fn stored_versions(&self) -> Vec<(u64, StoredGraph)> {
+        let versions = self.versions.iter();
+        versions
+            .map(|(from, graph)| (*from, StoredGraph(graph.clone())))
+            .collect()
+    }
+
+    /// Gives other steps to the version that starts at `from`.
+    pub(crate) fn replace(&mut self, from: u64, graph: &GraphDocument) {
+        self.versions.insert(from, graph.clone());
     }
 
     /// Makes a graph the version of the messages from `end` on.
@@ -136,16 +134,17 @@ impl GraphHistory {
         Ok(versions)
     }
 
-    /// Adds the changed registers to the takeover's write.
-    pub(super) fn record(&self, scope: &str, batch: &mut Batch) {
-        let mut obsolete = self.registers.clone();
+    /// Adds the registers to the takeover's write.
+    pub(crate) fn record(&self, log: &Log, scope: &str, batch: &mut Batch) {
+        let mut obsolete: BTreeMap<String, Bytes> =
+            log.registers(&keys::graphs(scope)).into_iter().collect();
         for (from, graph) in &self.versions {
             let text = serde_json::to_vec(graph).expect("a graph has only JSON values");
             for (part, bytes) in text.chunks(PART_BYTES).enumerate() {
                 let name = keys::graph_part(scope, *from, part);
-                if obsolete.remove(&name).as_deref() != Some(bytes) {
-                    batch.set(&name, bytes);
-                }
+                // The same write may have removed a fenced buffer's register of that name.
+                obsolete.remove(&name);
+                batch.set(&name, bytes);
             }
         }
 

@@ -76,6 +76,11 @@ pub(super) fn read(
         // An entry with an error gets this ID, which causes no further error.
         let spare_id = format!("{role}.{index}");
 
+        if is_reference(&field.value) {
+            connectors.push(read_reference(&field, role, &spare_id, problems));
+            continue;
+        }
+
         let parsed = ShortEntry::parse(&field, keys::CONNECTOR);
         let Some(mut entry) = parsed.filter(|entry| entry.argument.is_none()) else {
             let message = format!(
@@ -136,6 +141,49 @@ pub(super) fn read(
         connectors.push(entry);
     }
     connectors
+}
+
+/// Returns whether an entry refers to a saved source or sink.
+pub(super) fn is_reference(entry: &Value) -> bool {
+    entry.get(keys::REFERENCE).is_some() && entry.get("type").is_none()
+}
+
+fn read_reference(
+    field: &LocatedField,
+    role: &str,
+    spare_id: &str,
+    problems: &mut ConfigProblems,
+) -> ShortEntry {
+    let mut entry = ShortEntry {
+        kind: keys::REFERENCE.to_owned(),
+        pointer: field.pointer.clone(),
+        fields: field.members(),
+        argument: None,
+    };
+    let is_own = |key: &str| [keys::REFERENCE, keys::STEP_ID, keys::SINK_STEPS].contains(&key);
+    for other in entry.fields.extract_if(.., |other| !is_own(&other.key)) {
+        let message = format!("cannot be set here, because `ref` uses the saved {role} as it is");
+        problems.add(other.pointer, message);
+    }
+
+    let id = field.value[keys::REFERENCE]
+        .as_str()
+        .filter(|id| !id.is_empty());
+    let Some(id) = id else {
+        problems.add(
+            &field.pointer,
+            format!("`ref` must be the ID of a saved {role}"),
+        );
+        return ShortEntry::stand_in(spare_id);
+    };
+    if !field.key.is_empty() && field.key != id {
+        problems.add(
+            &field.pointer,
+            format!("a saved {role} keeps its ID; list it as `{id}`"),
+        );
+    }
+    entry.set_id(id);
+    entry
 }
 
 /// Returns the IDs of the sinks that are not part of the graph: the dead-letter sink, the sink of a

@@ -48,7 +48,9 @@ impl LocatedField {
             // As in Vector, the keys of `sinks: {archive: {type: file}}` are IDs.
             Value::Object(named)
                 if matches!(self.key.as_str(), "sources" | "sinks")
-                    && named.values().all(|entry| entry.get("type").is_some()) =>
+                    && named.values().all(|entry| {
+                        entry.get("type").is_some() || super::connector::is_reference(entry)
+                    }) =>
             {
                 self.members()
             }
@@ -137,6 +139,10 @@ impl ShortEntry {
         find(&self.fields, "id")
             .and_then(|id| id.value.as_str())
             .unwrap_or_default()
+    }
+
+    pub(super) fn is_reference(&self) -> bool {
+        self.kind == super::keys::REFERENCE && !self.has("type")
     }
 
     pub(super) fn set_id(&mut self, id: &str) {

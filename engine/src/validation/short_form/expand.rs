@@ -323,7 +323,8 @@ impl ChainBuilder {
         let mut bundle = Map::new();
         bundle.insert("workflow".to_owned(), workflow.into());
         for (list, entries) in [("sources", sources), ("sinks", sinks)] {
-            let documents = entries.iter().enumerate().map(|(index, entry)| {
+            let defined = entries.iter().filter(|entry| !entry.is_reference());
+            let documents = defined.enumerate().map(|(index, entry)| {
                 let pointer = format!("/{list}/{index}");
                 entry.to_long_form(keys::is_connector_setting, &pointer, &mut origins)
             });

@@ -30,6 +30,9 @@ pub(super) const BUNDLE: &[&str] = &["edition", "schemas", "connections"];
 /// Overrides the ID of a source's step in the graph, to which operator state can refer.
 pub(super) const STEP_ID: &str = "step_id";
 
+/// Names a saved source or sink, which the workflow uses but does not define.
+pub(super) const REFERENCE: &str = "ref";
+
 /// Lists the steps that only one sink's messages pass through.
 pub(super) const SINK_STEPS: &str = "steps";
 
@@ -42,6 +45,7 @@ pub(super) const CONNECTOR: &[&str] = &[
     "description",
     "tags",
     "worker_id",
+    "shared_definition",
     "connection",
     STEP_ID,
     SINK_STEPS,

@@ -216,6 +216,9 @@ pub struct SourceStateExtension {
     /// The objects of the source's schema that a copy to a SQL database leaves out, as of the start of this run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_copied: Vec<String>,
+    /// The latest version, if it could not start and an earlier one runs in its place.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pending_version: Option<crate::resources::PendingVersion>,
 }
 
 /// A sink's status, as reported by its owner.

@@ -114,6 +114,9 @@ pub struct WorkflowView<Status = WorkflowStatusView> {
     /// After a save, what becomes of the undelivered messages that have other steps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backlog: Option<super::BacklogEffect>,
+    /// After a save, what becomes of the sinks and their backlogs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan: Option<super::EditPlan>,
 }
 
 /// A workflow's status, with the buffer that holds its data.

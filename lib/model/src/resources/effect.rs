@@ -15,7 +15,7 @@ pub struct ActionPreview<Effect = ActionEffect> {
 }
 
 /// One effect of an action.
-#[derive(Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ActionEffect {
     /// The sink that it concerns. Absent if it concerns the whole workflow.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -86,6 +86,9 @@ pub struct RollbackReport {
     /// What becomes of the undelivered messages that have other steps. Absent if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backlog: Option<BacklogEffect>,
+    /// What becomes of the sinks and their backlogs.
+    #[serde(default)]
+    pub plan: super::EditPlan,
     /// The sources, sinks and connections that were restored, by a name such as `sink/orders`.
     pub restored: Vec<String>,
     /// Everything that differs, or may differ, from that version.
@@ -130,6 +133,9 @@ pub struct RollbackPreview {
     /// What becomes of the undelivered messages that have other steps. Absent if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backlog: Option<BacklogEffect>,
+    /// What becomes of the sinks and their backlogs.
+    #[serde(default)]
+    pub plan: super::EditPlan,
     /// What cannot be restored, whatever the options.
     pub not_restored: Vec<NotRestored>,
 }
@@ -185,6 +191,9 @@ pub struct BacklogEffect {
 /// What publishing a draft would do.
 #[derive(Serialize, Deserialize, JsonSchema)]
 pub struct PublishPreview {
+    /// What becomes of the sinks and their backlogs.
+    #[serde(default)]
+    pub plan: super::EditPlan,
     /// Absent if no undelivered message has other steps.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backlog: Option<BacklogEffect>,

@@ -13,19 +13,20 @@ use hermod_host::{
 use hermod_model::{
     document::{ConnectorRef, WorkflowRef},
     operations::ConnectorDescriptor,
-    resources::{BacklogEffect, DependentWorkflows, WorkflowView},
+    resources::{BacklogEffect, DependentWorkflows, EditPlan, WorkflowView},
 };
 use reqwest::Method;
 use serde_json::{Map, Value, json};
 
 use super::{
     ApplyArgs,
+    plan::ApplyPlan,
     versions::{DEFER_HEADER, DeferredVersions},
     warnings,
 };
 
-/// Fields that the API adds and that are not part of the desired state.
-const SERVER_FIELDS: [&str; 12] = [
+/// Fields that the API adds, and others that are not part of the desired state.
+const SERVER_FIELDS: [&str; 13] = [
     "etag",
     "created_at",
     "changed_at",
@@ -38,6 +39,7 @@ const SERVER_FIELDS: [&str; 12] = [
     "version",
     "active",
     "draining",
+    "shared_definition",
 ];
 
 /// Maximum length of a value shown in a diff.
@@ -94,7 +96,7 @@ impl ApplyEffect {
 }
 
 /// An object as defined in a file.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ApplyObject<'a> {
     pub(super) kind: ApplyObjectKind,
     pub(super) id: &'a str,
@@ -112,20 +114,25 @@ pub(super) struct ApplyOutcome {
     pub(super) started: bool,
     /// What the save has done to a workflow's backlog.
     pub(super) backlog: Option<BacklogEffect>,
+    /// What a workflow's new version does, or would do.
+    pub(super) plan: Option<EditPlan>,
     /// The error, if the object was saved but could not be started.
     pub(super) start_error: Option<CommandError>,
     pub(super) changes: Vec<RedactedChange>,
-    pub(super) omitted_secrets: Vec<String>,
     file: String,
 }
 
 impl ApplyOutcome {
     pub(super) fn to_json(&self) -> Value {
         let changes: Vec<_> = self.changes.iter().map(RedactedChange::to_json).collect();
-        json!({
+        let mut object = json!({
             "file": self.file, "kind": self.kind.to_string(), "id": self.id,
             "result": self.effect.label(false), "started": self.started, "changes": changes,
-        })
+        });
+        if let Some(plan) = &self.plan {
+            object["plan"] = json!(plan);
+        }
+        object
     }
 }
 
@@ -143,6 +150,13 @@ impl ApplyObject<'_> {
         [self.kind.collection(), self.id]
     }
 
+    /// Returns what the file says about the object itself.
+    pub(super) fn definition(&self) -> Map<String, Value> {
+        let mut members = self.members.clone();
+        members.shift_remove("shared_definition");
+        members
+    }
+
     /// Returns the saved workflows that use this object.
     pub(super) fn workflows(&self, client: &ApiClient) -> Result<Vec<String>, CommandError> {
         let route = match self.kind {
@@ -156,11 +170,22 @@ impl ApplyObject<'_> {
         Ok(usage.workflows)
     }
 
+    /// Returns whether the object is new or changed.
+    pub(super) fn differs(&self, client: &ApiClient) -> Result<bool, CommandError> {
+        let existing = client.find(&self.path())?;
+        let desired = self.desired_document(existing.as_ref(), false);
+        Ok(existing.is_none_or(|it| {
+            !client::diff_documents(&strip_server_fields(&it.body), &desired).is_empty()
+        }))
+    }
+
     /// Creates or updates the object on the server.
     pub(super) fn apply(
         &self,
         client: &ApiClient,
         arguments: &ApplyArgs,
+        files: &ApplyPlan<'_>,
+        mut plan: Option<EditPlan>,
         versions: &mut DeferredVersions<'_>,
     ) -> Result<ApplyOutcome, CommandError> {
         let existing = client.find(&self.path())?;
@@ -170,7 +195,11 @@ impl ApplyObject<'_> {
             Some(existing) => {
                 let changes =
                     client::diff_documents(&strip_server_fields(&existing.body), &desired);
-                if changes.is_empty() {
+                // An order may be all that a saved version needs in order to start.
+                let has_orders = plan
+                    .as_ref()
+                    .is_some_and(|plan| arguments.orders.sinks().any(|sink| plan.concerns(sink)));
+                if changes.is_empty() && !has_orders {
                     (ApplyEffect::Unchanged, changes)
                 } else {
                     (ApplyEffect::Updated, changes)
@@ -178,10 +207,10 @@ impl ApplyObject<'_> {
             }
         };
         let changes = RedactedChange::from_changes(self, client, &desired, changes)?;
-        let omitted_secrets = existing
-            .as_ref()
-            .map(|existing| warnings::omitted_secrets(self, &existing.body))
-            .unwrap_or_default();
+        if let Some(existing) = &existing {
+            warnings::print(client, files, self, &existing.body, effect);
+        }
+        plan.take_if(|_| effect != ApplyEffect::Updated);
         let is_active = existing
             .as_ref()
             .is_some_and(|existing| WorkflowRef::from(&existing.body).is_active());
@@ -191,7 +220,9 @@ impl ApplyObject<'_> {
         if !arguments.dry_run {
             let saved = self.save(client, arguments, effect, existing, desired, versions)?;
             if self.kind == ApplyObjectKind::Workflow && !saved.is_null() {
-                backlog = client::parse::<WorkflowView<Value>>(&saved)?.backlog;
+                let saved: WorkflowView<Value> = client::parse(&saved)?;
+                backlog = saved.backlog;
+                plan = saved.plan;
             }
             if should_start {
                 start_error = client.post(&["workflows", self.id, "start"]).err();
@@ -205,7 +236,7 @@ impl ApplyObject<'_> {
             start_error,
             changes,
             backlog,
-            omitted_secrets,
+            plan,
             file: self.document.file.display().to_string(),
         })
     }
@@ -219,6 +250,7 @@ impl ApplyObject<'_> {
         desired: Map<String, Value>,
         versions: &mut DeferredVersions<'_>,
     ) -> Result<Value, CommandError> {
+        let is_edit = self.kind == ApplyObjectKind::Workflow && existing.is_some();
         let mut default_message = None;
         let request = match existing {
             None => client.request(Method::POST, &[self.kind.collection()]),
@@ -229,14 +261,16 @@ impl ApplyObject<'_> {
                         return Ok(Value::Null);
                     }
                 }
+                let mut request = client.request(Method::PUT, &self.path());
+                if self.kind == ApplyObjectKind::Workflow {
+                    let applies = arguments.apply_to_backlog.then_some("true");
+                    request = arguments
+                        .orders
+                        .add_to(request)
+                        .query_if("apply_to_backlog", applies);
+                }
                 // Do not overwrite changes saved since the comparison.
-                client
-                    .request(Method::PUT, &self.path())
-                    .query_if(
-                        "apply_to_backlog",
-                        (arguments.apply_to_backlog && self.kind == ApplyObjectKind::Workflow)
-                            .then_some("true"),
-                    )
+                request
                     .if_match(existing.etag)
                     .header_if(DEFER_HEADER, versions.defer(client, self))
             }
@@ -253,7 +287,7 @@ impl ApplyObject<'_> {
             .with_origin(RequestBodyOrigin::at(self.document, self.pointer.clone()))
             .send();
         result.map(|response| response.body).map_err(|failure| match failure.code {
-            ErrorCode::Conflict if arguments.apply_to_backlog => failure,
+            ErrorCode::Conflict if is_edit => failure,
             ErrorCode::Stale | ErrorCode::Conflict => failure
                 .with_hint("the object was changed concurrently; review the difference with `--dry-run` and apply again"),
             _ => failure,

@@ -6,13 +6,14 @@ use std::{
 };
 
 use hermod_api::ErrorCode;
+use hermod_engine::internal::Edition;
 use hermod_host::{
     bundle::{self, FileFindingSeverity, ParsedDocument},
     client::{ApiClient, RequestBodyOrigin},
     console::output,
     error::{CommandError, ErrorDetail},
 };
-use hermod_model::document::{ConnectorRef, StepRef, WorkflowRef};
+use hermod_model::document::{BundleRef, ConnectorRef, StepRef, WorkflowRef};
 use hermod_storage::registry::{auxiliary_sinks, lookup_sources, members_of};
 use serde_json::{Map, Value};
 
@@ -63,6 +64,13 @@ fn bundles_in(directory: &Path) -> Result<Vec<PathBuf>, CommandError> {
 /// The desired state: all objects to apply.
 pub(super) struct ApplyPlan<'a> {
     objects: Vec<ApplyObject<'a>>,
+    /// The sources and sinks that a second workflow's file defines too, although one of the two owns its parts.
+    repeated: Vec<RepeatedPart<'a>>,
+}
+
+struct RepeatedPart<'a> {
+    part: ApplyObject<'a>,
+    workflows: [&'a str; 2],
 }
 
 impl<'a> ApplyPlan<'a> {
@@ -77,9 +85,11 @@ impl<'a> ApplyPlan<'a> {
             }
         }
         let mut seen: BTreeMap<(ApplyObjectKind, &str), &ApplyObject<'_>> = BTreeMap::new();
+        let mut repeated = Vec::new();
         for object in &objects {
             let first = seen.entry((object.kind, object.id)).or_insert(object);
-            if first.members != object.members {
+            repeated.extend(RepeatedPart::of(first, object));
+            if first.definition() != object.definition() {
                 let message = format!(
                     "{} `{}` is defined differently in `{}`",
                     object.kind,
@@ -100,12 +110,17 @@ impl<'a> ApplyPlan<'a> {
         // The stable sort preserves file order. Sinks come after the sinks that they write through.
         objects.sort_by_key(|object| (object.kind, !members_of(object.members).is_empty()));
         objects.dedup_by_key(|object| (object.kind, object.id));
-        Ok(Self { objects })
+        Ok(Self { objects, repeated })
     }
 
     /// Returns the objects in dependency order.
     pub(super) fn objects(&self) -> impl Iterator<Item = &ApplyObject<'a>> {
         self.objects.iter()
+    }
+
+    pub(super) fn workflows(&self) -> impl Iterator<Item = &ApplyObject<'a>> {
+        self.objects()
+            .filter(|object| object.kind == ApplyObjectKind::Workflow)
     }
 
     pub(super) fn find(&self, kind: ApplyObjectKind, id: &str) -> Option<&ApplyObject<'a>> {
@@ -117,10 +132,8 @@ impl<'a> ApplyPlan<'a> {
     /// files or already exist.
     pub(super) fn check(&self, client: &ApiClient) -> Result<(), CommandError> {
         let mut details = Vec::new();
-        for object in self
-            .objects()
-            .filter(|candidate| candidate.kind == ApplyObjectKind::Workflow)
-        {
+        details.extend(self.repeated.iter().filter_map(|it| it.finding(client)));
+        for object in self.workflows() {
             let assembled = self.assemble(client, object)?;
             let origins = RequestBodyOrigin::at(object.document, "");
             for problem in workflow::validate(client, &assembled.bundle, &origins)? {
@@ -139,6 +152,14 @@ impl<'a> ApplyPlan<'a> {
         let failure =
             CommandError::new(ErrorCode::Invalid, ErrorCode::Invalid.title()).with_details(details);
         Err(failure.with_hint("fix the listed errors; nothing was changed"))
+    }
+
+    pub(super) fn bundle_of(
+        &self,
+        client: &ApiClient,
+        workflow: &ApplyObject<'a>,
+    ) -> Result<Value, CommandError> {
+        Ok(self.assemble(client, workflow)?.bundle)
     }
 
     /// Assembles a bundle from a workflow and everything that it references.
@@ -170,7 +191,7 @@ impl<'a> ApplyPlan<'a> {
                     assembled
                         .origins
                         .push((bundle_pointer, part.document, part.pointer.clone()));
-                    part.members.clone()
+                    part.definition()
                 } else if let Some(existing) = client.find(&[kind.collection(), &id])? {
                     super::object::strip_server_fields(&existing.body)
                 } else {
@@ -207,6 +228,54 @@ impl<'a> ApplyPlan<'a> {
 
         assembled.bundle = bundle.into();
         Ok(assembled)
+    }
+}
+
+impl<'a> RepeatedPart<'a> {
+    fn of(first: &ApplyObject<'a>, second: &ApplyObject<'a>) -> Option<Self> {
+        let [one, other] =
+            [first, second].map(|part| BundleRef::from(&part.document.value).workflow());
+        let is_part = matches!(second.kind, ApplyObjectKind::Source | ApplyObjectKind::Sink);
+        let is_marked = [first, second]
+            .iter()
+            .any(|part| ConnectorRef::from(part.members).is_shared());
+        let is_owned = [one, other]
+            .iter()
+            .filter_map(|workflow| workflow.members())
+            .any(|workflow| Edition::of_workflow(workflow).owns_inline_parts());
+
+        let workflows = [one.id()?, other.id()?];
+        (is_part && is_owned && !is_marked && workflows[0] != workflows[1]).then(|| Self {
+            part: second.clone(),
+            workflows,
+        })
+    }
+
+    /// Returns an error, unless the two workflows already share the part.
+    fn finding(&self, client: &ApiClient) -> Option<ErrorDetail> {
+        let ApplyObject {
+            kind,
+            id,
+            document,
+            pointer,
+            ..
+        } = &self.part;
+        let users = self.part.workflows(client).unwrap_or_default();
+        if self
+            .workflows
+            .iter()
+            .all(|id| users.iter().any(|user| user == id))
+        {
+            return None;
+        }
+
+        let message = format!(
+            "{kind} `{id}` belongs to workflow `{}`; give this one another ID, or share that one by \
+             writing `{{ref: {id}}}` in its place",
+            self.workflows[0]
+        );
+        let finding = document.finding_at(FileFindingSeverity::Error, pointer, &message);
+        Some(ErrorDetail::from(&finding))
     }
 }
 

@@ -29,11 +29,8 @@ pub(super) struct DeferredVersions<'a> {
 
 impl<'a> DeferredVersions<'a> {
     pub(super) fn new(plan: &ApplyPlan<'a>) -> Self {
-        let workflows = plan
-            .objects()
-            .filter(|object| object.kind == ApplyObjectKind::Workflow);
         Self {
-            planned: workflows.map(|workflow| workflow.id).collect(),
+            planned: plan.workflows().map(|workflow| workflow.id).collect(),
             pending: BTreeMap::new(),
         }
     }

@@ -5,7 +5,7 @@ use hermod_model::document::ConnectorRef;
 use serde_json::{Value, json};
 
 use super::{
-    object::{ApplyEffect, ApplyObject, ApplyObjectKind, ApplyOutcome},
+    object::{ApplyEffect, ApplyObject, ApplyObjectKind},
     plan::ApplyPlan,
 };
 
@@ -16,17 +16,18 @@ pub(super) fn print(
     client: &ApiClient,
     plan: &ApplyPlan<'_>,
     object: &ApplyObject<'_>,
-    outcome: &ApplyOutcome,
+    stored: &Value,
+    effect: ApplyEffect,
 ) {
     let subject = format!("warning: {} `{}`", object.kind, object.id);
 
-    for name in &outcome.omitted_secrets {
+    for name in omitted_secrets(object, stored) {
         output::error_line(format!(
             "{subject} keeps its stored `{name}`; to remove that, set it to `null`"
         ));
     }
 
-    if outcome.effect == ApplyEffect::Updated {
+    if effect == ApplyEffect::Updated {
         match object.workflows(client) {
             Ok(workflows) => {
                 if let Some(others) = other_workflows(plan, workflows) {
@@ -42,7 +43,7 @@ pub(super) fn print(
 }
 
 /// Returns the stored secrets that a definition lacks, and that the server therefore keeps.
-pub(super) fn omitted_secrets(object: &ApplyObject<'_>, stored: &Value) -> Vec<String> {
+fn omitted_secrets(object: &ApplyObject<'_>, stored: &Value) -> Vec<String> {
     let stated = ConnectorRef::from(object.members);
     let stored = ConnectorRef::from(stored);
     if stated.kind() != stored.kind() {

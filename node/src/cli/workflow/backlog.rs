@@ -64,7 +64,7 @@ impl WorkflowPauseArgs {
 pub(super) struct WorkflowSkipArgs {
     #[command(flatten)]
     workflow: WorkflowIdArg,
-    /// Sink ID
+    /// ID of a sink or stateful step
     #[arg(value_name = "SINK")]
     sink: String,
     #[command(flatten)]

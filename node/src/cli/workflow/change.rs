@@ -16,7 +16,11 @@ use reqwest::Method;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{super::document, ClientArgs, WorkflowFileArg};
+use super::{
+    super::document,
+    ClientArgs, WorkflowFileArg,
+    edit::{self, SinkOrderArgs},
+};
 
 #[derive(Args)]
 pub(super) struct WorkflowCreateArgs {
@@ -43,6 +47,8 @@ pub(super) struct WorkflowUpdateArgs {
     /// Also apply the new steps to the messages that are still waiting
     #[arg(long)]
     apply_to_backlog: bool,
+    #[command(flatten)]
+    orders: SinkOrderArgs,
 }
 
 #[derive(Args)]
@@ -145,8 +151,9 @@ impl WorkflowUpdateArgs {
             self.if_match.as_deref(),
             workflow,
         )?;
-        let response = client
-            .request(Method::PUT, &["workflows", id])
+        let response = self
+            .orders
+            .add_to(client.request(Method::PUT, &["workflows", id]))
             .query_if("message", self.message.as_deref())
             .query_if("apply_to_backlog", self.apply_to_backlog.then_some("true"))
             .if_match(etag)
@@ -179,6 +186,7 @@ fn print_saved(workflow: &WorkflowView<Value>) {
         "saved workflow `{id}` as version {}",
         workflow.version
     ));
+    workflow.plan.iter().for_each(edit::print);
     super::preview::print_backlog(&id, workflow.backlog.as_ref());
 }
 

@@ -18,7 +18,10 @@ use hermod_model::resources::{
 };
 use reqwest::Method;
 
-use super::{ClientArgs, WorkflowIdArg, diff};
+use super::{
+    ClientArgs, WorkflowIdArg, diff,
+    edit::{self, SinkOrderArgs},
+};
 
 #[derive(Args)]
 pub(super) struct WorkflowRollbackArgs {
@@ -33,6 +36,8 @@ pub(super) struct WorkflowRollbackArgs {
     /// Also apply the new steps to the messages that are still waiting
     #[arg(long)]
     apply_to_backlog: bool,
+    #[command(flatten)]
+    orders: SinkOrderArgs,
     /// Leave a source, sink or connection as it is, such as `sink/orders`
     #[arg(long, value_name = "NAME")]
     keep: Vec<String>,
@@ -63,16 +68,33 @@ impl WorkflowRollbackArgs {
     ) -> Result<(), CommandError> {
         let id = self.workflow.id.as_str();
         let path = ["workflows", id, "rollback", &self.version.to_string()];
+        let explained = self
+            .orders
+            .add_to(client.request(Method::GET, &path))
+            .query_if("apply_to_backlog", self.apply_to_backlog.then_some("true"))
+            .query("with_refusal", true)
+            .send();
+        // An earlier release refuses those parameters.
+        let response = explained.or_else(|_| client.get(&path));
+        let preview = response
+            .as_ref()
+            .ok()
+            .and_then(|response| response.parse::<RollbackPreview>().ok());
+        if let Some(refusal) = preview
+            .as_ref()
+            .and_then(|preview| edit::refusal(id, &preview.plan))
+        {
+            return Err(refusal);
+        }
         if self.dry_run {
-            let preview = client.get(&path)?.body;
-            return client_args.print_as(&preview, |preview| self.print_preview(preview));
+            return client_args.print_as(&response?.body, |preview| self.print_preview(preview));
         }
 
         let etag = client.get(&["workflows", id])?.etag;
         let mut secrets = self.given_secrets()?;
         // An earlier release has no preview, and the rollback itself reports any other failure.
-        if let Ok(preview) = client.get(&path).and_then(|response| response.parse()) {
-            self.ask_for_secrets(&preview, &mut secrets)?;
+        if let Some(preview) = &preview {
+            self.ask_for_secrets(preview, &mut secrets)?;
         }
 
         let options = RollbackRequest {
@@ -81,8 +103,9 @@ impl WorkflowRollbackArgs {
             keep: self.keep.clone(),
             secrets,
         };
-        let response = client
-            .request(Method::POST, &path)
+        let response = self
+            .orders
+            .add_to(client.request(Method::POST, &path))
             .if_match(etag)
             .body(&options)
             .send()?;
@@ -181,6 +204,7 @@ impl WorkflowRollbackArgs {
             }
         }
 
+        edit::sentences(&preview.plan).for_each(output::line);
         if let Some(backlog) = &preview.backlog {
             output::line(&backlog.message);
         }
@@ -225,6 +249,7 @@ fn print_report(RolledBackWorkflow { workflow, rollback }: &RolledBackWorkflow) 
         );
     };
 
+    edit::print(&report.plan);
     super::preview::print_backlog(&workflow.id, report.backlog.as_ref());
     for name in &report.restored {
         output::line(format!("restored {}", label(name)));

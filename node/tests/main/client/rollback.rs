@@ -111,7 +111,7 @@ fn a_rollback_that_would_leave_a_backlog_without_its_sink_is_refused() {
 
     assert!(!refused.status.success());
     assert!(
-        text(&refused.stderr).contains("messages are waiting"),
+        text(&refused.stderr).contains("1 message is waiting"),
         "{refused:?}"
     );
     assert_eq!(fixture.json(&["workflow", "show", "orders"])["version"], 2);

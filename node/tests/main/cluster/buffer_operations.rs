@@ -327,8 +327,14 @@ fn i3_workflow_cannot_leave_the_cluster_buffer_while_a_step_holds_messages() {
     assert!(refused.contains("stateful steps"), "{refused}");
 
     bundle["workflow"]["buffer"] = json!({"type": "file"});
-    let imported = platform.call("POST", "/api/workflows/import?replace=true", &bundle);
-    assert!(imported.status < 300, "{}", text(&imported.body));
+    let import = || platform.call("POST", "/api/workflows/import?replace=true", &bundle);
+    assert_eq!(import().status, 409);
+    platform.call("POST", "/api/workflows/orders/stop", &json!({}));
+    wait_for("the workflow to stop", || {
+        status().json()["state"] == "stopped"
+    });
+    assert_eq!(import().status, 201);
+    platform.call("POST", "/api/workflows/orders/start", &json!({}));
     wait_for("the refusal to start", || {
         (text(&status().body).contains("step `hold` has state")).then_some(())
     });

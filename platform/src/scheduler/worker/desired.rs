@@ -5,11 +5,11 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use hermod_engine::DeadLetterQueue;
+use hermod_engine::{DeadLetterQueue, internal::SavedOrders};
 use hermod_model::document::{ConnectorRef, WorkflowRef};
 use hermod_storage::{
     Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Revision, StoreObject,
-    internal::{backlog_update, connection_of, leases_of, list_connections},
+    internal::{connection_of, leases_of, list_connections},
     registry::{self, ConnectorReferences, RegistryEntity},
 };
 use serde_json::{Map, Value};
@@ -29,7 +29,10 @@ use crate::{
     },
     context::{PlatformContext, workflow_lease_name},
     documents::{compatibility::required_level, paths::EndpointDirectory},
-    scheduler::buffer_choice::{self, BufferCandidate, BufferChooser},
+    scheduler::{
+        buffer_choice::{self, BufferCandidate, BufferChooser},
+        edits::saved_orders,
+    },
 };
 
 /// The revision of a missing object.
@@ -45,8 +48,8 @@ pub(super) struct DesiredWorkflow {
     /// The document, without fields that do not affect the engine.
     document: Arc<Map<String, Value>>,
     lease: Option<Lease>,
-    /// The ID of the latest request to apply its steps to the backlog.
-    pub(super) backlog_update: Option<u64>,
+    /// What users have ordered for its backlog.
+    pub(super) orders: Arc<SavedOrders>,
     /// Whether it should stop ingesting, and end once everything is delivered.
     pub(super) should_drain: bool,
     /// The reason it cannot run, if any.
@@ -63,12 +66,17 @@ impl DesiredWorkflow {
     /// Returns whether both are functionally identical to the engine.
     pub(super) fn is_same(&self, other: &Self) -> bool {
         let session = |workflow: &Self| workflow.group.as_ref().map(|group| group.session);
-        self.dependencies == other.dependencies
-            && (self.revision == other.revision || self.document == other.document)
+        self.has_same_definition(other)
             && self.revision.kind == other.revision.kind
             && self.problem == other.problem
-            && self.backlog_update == other.backlog_update
             && session(self) == session(other)
+    }
+
+    /// Returns whether no user has changed anything that takes effect.
+    pub(super) fn has_same_definition(&self, other: &Self) -> bool {
+        self.dependencies == other.dependencies
+            && (self.revision == other.revision || self.document == other.document)
+            && self.orders == other.orders
     }
 
     /// Returns whether the workflow has to wait for another node's lease.
@@ -96,7 +104,7 @@ struct CachedWorkflowObject {
     revision: WorkflowRevision,
     document: Arc<Map<String, Value>>,
     references: ConnectorReferences,
-    backlog_update: Option<u64>,
+    orders: Arc<SavedOrders>,
     active: bool,
     should_drain: bool,
     /// Whether its stateful operators keep state on the owner's disk.
@@ -395,7 +403,7 @@ impl DesiredStateReader {
             dependencies,
             document: cached.document.clone(),
             lease: None,
-            backlog_update: cached.backlog_update,
+            orders: cached.orders.clone(),
             should_drain: cached.should_drain,
             problem,
             group: group.flatten(),
@@ -431,12 +439,10 @@ impl DesiredStateReader {
                     kind: RunKind::Regular,
                 },
                 references: ConnectorReferences::of(&document),
-                backlog_update: backlog_update(
-                    self.context.registry(),
-                    &object.key.id,
-                    version.unwrap_or_default(),
-                )
-                .await?,
+                orders: Arc::new(
+                    saved_orders(&self.context, &object.key.id, version.unwrap_or_default())
+                        .await?,
+                ),
                 has_local_state: hermod_engine::has_local_state(&document),
                 document: Arc::new(strip_presentation(document)),
                 active,

@@ -8,11 +8,10 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use hermod_engine::{BufferBacklog, Workflow, WorkflowOutcome, internal::request_backlog_update};
+use hermod_engine::{BufferBacklog, Workflow, WorkflowOutcome, internal::give_orders};
 use hermod_model::document::{BundleRef, WorkflowRef};
 use hermod_storage::{
     ObjectKind, ReadConsistency,
-    internal::backlog_update,
     registry::{RegistryEntity, RegistryError, workflow_id_from_lease, workflow_lease_name},
 };
 use serde_json::Value;
@@ -235,7 +234,7 @@ impl OrphanDrainer {
         let bundle = bundle.map_err(|error| error.to_string())?;
         let validated = catalog::check(&context.decrypt_bundle(bundle.clone())?)
             .map_err(|_| "its workflow is invalid".to_owned())?;
-        pass_on_backlog_update(context, &entity, backlog)
+        pass_on_orders(context, &entity, backlog)
             .await
             .map_err(|error| error.to_string())?;
 
@@ -367,7 +366,7 @@ async fn run_while_leased(workflow: &Workflow, lost: &CancellationToken) -> Work
     workflow.ended().await
 }
 
-async fn pass_on_backlog_update(
+async fn pass_on_orders(
     context: &PlatformContext,
     workflow: &RegistryEntity,
     backlog: &BufferBacklog,
@@ -376,8 +375,7 @@ async fn pass_on_backlog_update(
         .version()
         .unwrap_or_default();
 
-    if let Some(update) = backlog_update(context.registry(), &backlog.workflow, version).await? {
-        request_backlog_update(&context.engine, &backlog.scope, update);
-    }
+    let orders = crate::scheduler::edits::saved_orders(context, &backlog.workflow, version).await?;
+    give_orders(&context.engine, &backlog.scope, orders);
     Ok(())
 }

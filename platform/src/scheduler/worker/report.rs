@@ -15,6 +15,7 @@ use hermod_alerts::AlertKind;
 use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
 use hermod_engine::{SourcePlan, Workflow};
 use hermod_history::{HistoryEvent, HistoryEventKind};
+use hermod_model::resources::PendingVersion;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, OperationRejection, Revision,
     StoreOperation, StoreTransaction,
@@ -27,6 +28,7 @@ use super::{
     backlog_status::BacklogStatus,
     completion::RunKind,
     positions::{PendingCheckpoints, StoreReplica},
+    state::OwnedWorkflow,
 };
 use crate::{
     cluster::{
@@ -65,6 +67,8 @@ pub(super) struct InactiveStatus {
     pub(super) revision: WorkflowRevision,
     /// The epoch under which it ran; 0 if it could not be started.
     pub(super) epoch: u64,
+    /// Whether it has stopped only so that its next run can start.
+    pub(super) is_interrupted: bool,
     /// Its status when it ended; absent if it could not be started.
     pub(super) last_status: Option<Box<ExtendedWorkflowStatus>>,
 }
@@ -80,9 +84,10 @@ pub(super) struct WorkflowRevision {
 }
 
 /// A workflow running on this node.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 struct RunningRevision {
     revision: WorkflowRevision,
+    pending: Option<PendingVersion>,
     /// When this version started running.
     since_ms: u64,
 }
@@ -186,7 +191,8 @@ impl WorkerReporter {
     }
 
     /// Records which revision of a workflow is running on this node.
-    pub(super) fn set_running(&self, workflow: &str, revision: WorkflowRevision) {
+    pub(super) fn set_running(&self, workflow: &str, run: &OwnedWorkflow) {
+        let revision = run.started.revision;
         lock(&self.inactive).remove(workflow);
         let now_ms = self.context.store().now_ms();
         let mut running = lock(&self.running);
@@ -194,7 +200,14 @@ impl WorkerReporter {
             .get(workflow)
             .filter(|previous| previous.revision.version == revision.version);
         let since_ms = same_version.map_or(now_ms, |previous| previous.since_ms);
-        running.insert(workflow.to_owned(), RunningRevision { revision, since_ms });
+        running.insert(
+            workflow.to_owned(),
+            RunningRevision {
+                revision,
+                pending: run.pending.clone(),
+                since_ms,
+            },
+        );
         drop(running);
         self.urgent.notify_one();
     }
@@ -224,7 +237,7 @@ impl WorkerReporter {
         // A periodic report in flight may still say "running", and must not be stored last.
         drop(self.sending.lock().await);
         let status = self.inactive_status(workflow, &inactive);
-        let operation = status_operation(&status, inactive.revision);
+        let operation = status_operation(&status, inactive.revision, inactive.is_interrupted);
         let submitted = self.context.store().submit(vec![operation]);
         match tokio::time::timeout(TIMEOUT, submitted).await {
             Ok(Ok(results)) => results.iter().for_each(|result| {
@@ -254,7 +267,7 @@ impl WorkerReporter {
         let workflows = self.context.engine.workflows().into_iter();
         let live = workflows.filter_map(|workflow| {
             let running = running.get(&**workflow.id())?;
-            Some(self.running_status(&workflow, *running))
+            Some(self.running_status(&workflow, running))
         });
         let mut statuses: Vec<_> = live.collect();
         let inactive_workflows = lock(&self.inactive).clone();
@@ -286,11 +299,11 @@ impl WorkerReporter {
 
     /// Returns the status of one of this node's workflows, including step and edge counters.
     pub(super) fn status(&self, workflow: &str) -> Option<ExtendedWorkflowStatus> {
-        let running = lock(&self.running).get(workflow).copied();
+        let running = lock(&self.running).get(workflow).cloned();
         if let Some(running) = running
             && let Some(workflow) = self.context.engine.workflow(workflow)
         {
-            let mut status = self.running_status(&workflow, running);
+            let mut status = self.running_status(&workflow, &running);
             status::add_counts(&mut status, workflow.counts());
             return Some(status);
         }
@@ -301,7 +314,7 @@ impl WorkerReporter {
     fn running_status(
         &self,
         workflow: &Workflow,
-        running: RunningRevision,
+        running: &RunningRevision,
     ) -> ExtendedWorkflowStatus {
         let now_ms = self.context.store().now_ms();
         let mut status = status::from_engine(workflow, &self.context.name, now_ms);
@@ -320,6 +333,12 @@ impl WorkerReporter {
                 report["tables_warning"] = warning.into();
             }
         }
+        if let Some(PendingVersion { version, reason }) = &running.pending {
+            let current = running.revision.version;
+            let warning =
+                format!("Version {version} cannot start, so version {current} goes on: {reason}");
+            add_warning(&mut status, &warning);
+        }
         if let Some(warning) = lock(&self.warnings).get(&status.workflow) {
             add_warning(&mut status, warning);
         }
@@ -327,6 +346,7 @@ impl WorkerReporter {
             add_warning(&mut status, &warning);
         }
         if let Some(source) = &mut status.source {
+            source.more.pending_version.clone_from(&running.pending);
             source.more.lag = workflow.lag(*lock(&self.lag_limit));
             source.more.not_copied = lock(&self.omissions)
                 .get(&status.workflow)
@@ -493,7 +513,7 @@ impl WorkerReporter {
             let Some(revision) = revision.get(&status.workflow) else {
                 continue;
             };
-            operations.push(status_operation(&status, *revision));
+            operations.push(status_operation(&status, *revision, false));
             written.push(status);
         }
         written
@@ -559,8 +579,15 @@ fn add_warning(status: &mut ExtendedWorkflowStatus, warning: &str) {
 }
 
 /// Builds the operation that saves a workflow's status.
-fn status_operation(status: &ExtendedWorkflowStatus, revision: WorkflowRevision) -> StoreOperation {
+fn status_operation(
+    status: &ExtendedWorkflowStatus,
+    revision: WorkflowRevision,
+    is_interrupted: bool,
+) -> StoreOperation {
     let mut document = json!(status);
+    if is_interrupted {
+        document["interrupted"] = true.into();
+    }
     document["revision"] = revision.revision.0.into();
     if revision.kind == RunKind::FollowUp {
         // This replaces the status that says that the source has ended.

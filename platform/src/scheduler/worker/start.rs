@@ -3,21 +3,25 @@
 
 use std::{sync::Arc, time::Duration};
 
-use hermod_engine::{Workflow, WorkflowOwnership, WorkflowPlan};
+use hermod_engine::{
+    Workflow, WorkflowOwnership, WorkflowPlan,
+    internal::{defer_orders, give_orders},
+};
 use hermod_history::WorkflowStartRecord;
 use hermod_host::node::ServerBackend;
-use hermod_model::document::BundleRef;
+use hermod_model::{document::BundleRef, resources::PendingVersion};
 use hermod_sdk::ConfigProblem;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreError, StoreErrorKind,
     StoreOperation, StoreTransaction,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::sync::mpsc;
 
 use super::{
     completion::RunKind,
     desired::DesiredWorkflow,
+    fallback::{self, FallbackStart, StartedVersion},
     limiter::LifecycleLimiter,
     report::WorkerReporter,
     state::{OwnedWorkflow, WorkerTaskOutcome, WorkflowExit},
@@ -34,7 +38,8 @@ use crate::{
     documents::catalog,
     metadata::leases::AcquiredLease,
     scheduler::{
-        discarded_buffers, handover, remote_buffers, resend_job, source_resources, stored_tables,
+        discarded_buffers, grpc_sources, handover, remote_buffers, resend_job, source_resources,
+        stored_tables,
     },
 };
 
@@ -51,7 +56,54 @@ pub(super) struct WorkflowStarter {
 }
 
 impl WorkflowStarter {
-    pub(super) async fn run(self, id: String, desired: DesiredWorkflow) -> WorkerTaskOutcome {
+    /// Starts the latest version, unless it has a known `failure`. If it cannot start, the one that was
+    /// running goes on.
+    pub(super) async fn run(
+        self,
+        id: String,
+        desired: DesiredWorkflow,
+        former: Option<StartedVersion>,
+        failure: Option<String>,
+    ) -> WorkerTaskOutcome {
+        let checked = match failure {
+            Some(reason) => Err(reason),
+            None => {
+                grpc_sources::check(&self.context, &self.backend, &id, desired.document()).await
+            }
+        };
+        let reason = match checked {
+            Err(reason) => reason,
+            Ok(()) => match Box::pin(self.attempt(id.clone(), desired.clone(), None)).await {
+                WorkerTaskOutcome::NotStarted(_, _, reason) => reason,
+                outcome => return outcome,
+            },
+        };
+
+        let former = match former {
+            Some(former) => Some(former),
+            None => fallback::stored_former(&self.context, &id, &desired).await,
+        };
+        let Some(former) = former else {
+            return WorkerTaskOutcome::NotStarted(id, Box::new(desired), reason);
+        };
+        let pending = PendingVersion {
+            version: desired.revision.version,
+            reason: reason.clone(),
+        };
+        match Box::pin(self.attempt(id, desired, Some(FallbackStart { former, pending }))).await {
+            WorkerTaskOutcome::NotStarted(id, desired, _) => {
+                WorkerTaskOutcome::NotStarted(id, desired, reason)
+            }
+            outcome => outcome,
+        }
+    }
+
+    async fn attempt(
+        &self,
+        id: String,
+        desired: DesiredWorkflow,
+        fallback: Option<FallbackStart>,
+    ) -> WorkerTaskOutcome {
         let lease = workflow_lease_name(&id);
         let group_lease = match desired.group.as_ref().map(LedGroup::enter) {
             Some(None) => return WorkerTaskOutcome::LeaseUnavailable(id),
@@ -94,7 +146,10 @@ impl WorkflowStarter {
         if acquired.lost.is_cancelled() {
             return WorkerTaskOutcome::LeaseUnavailable(id);
         }
-        match self.start(&id, &desired, &acquired, group_lease).await {
+        match self
+            .start(&id, &desired, fallback, &acquired, group_lease)
+            .await
+        {
             Ok(running) => WorkerTaskOutcome::Started(id, Box::new(running)),
             Err(reason) => {
                 // I14: a backoff would keep the workflow waiting after the cluster has recovered.
@@ -193,12 +248,12 @@ impl WorkflowStarter {
         &self,
         id: &str,
         desired: &DesiredWorkflow,
+        fallback: Option<FallbackStart>,
         acquired: &AcquiredLease,
         group_lease: Option<GroupLease>,
     ) -> Result<OwnedWorkflow, String> {
         let context = &self.context;
-        let bundle = context.registry().bundle_of(desired.document()).await;
-        let encrypted = bundle.map_err(|error| error.to_string())?;
+        let (started, encrypted) = self.load_version(desired, fallback.as_ref()).await?;
         let mut bundle = context.decrypt_bundle(encrypted.clone())?;
         if desired.group.is_some() {
             BundleRef::default_to_cluster_buffer(&mut bundle);
@@ -233,11 +288,12 @@ impl WorkflowStarter {
             generation: checkpoint.generation,
             replica: Arc::new(replica),
         };
+        self.give_orders(&plan, desired, fallback.as_ref()).await;
         let workflow = self.start_engine(id, plan, ownership, desired).await?;
-        hermod_engine::internal::set_run_version(&workflow, desired.revision.version);
+        hermod_engine::internal::set_run_version(&workflow, started.revision.version);
         self.warn_of_unknown_keys(id, &unknown_keys);
         self.watch(&workflow, acquired, group_lease);
-        self.record_buffer(&workflow, desired, acquired).await?;
+        self.record_buffer(&workflow, &encrypted, acquired).await?;
         let previous_owner = desired
             .last_owner()
             .filter(|node| *node != context.owner.node);
@@ -249,11 +305,14 @@ impl WorkflowStarter {
         super::omissions::report(context, &self.reporter, &workflow, &bundle);
         // This queries the store, so it comes after the task that aborts the workflow on lease loss
         // (I5).
-        let start_record = self.start_event(id, desired, acquired).await;
+        let mut start_record = self.start_event(id, desired, acquired).await;
+        start_record.version = started.revision.version;
         context.history.record_start(start_record, &workflow);
         let mut running = OwnedWorkflow {
             workflow,
             desired: desired.clone(),
+            started,
+            pending: fallback.map(|fallback| fallback.pending),
             epoch,
             lost: acquired.lost.clone(),
             is_draining: false,
@@ -265,16 +324,57 @@ impl WorkflowStarter {
         Ok(running)
     }
 
+    /// Returns the version to start, and its bundle with encrypted secrets.
+    async fn load_version(
+        &self,
+        desired: &DesiredWorkflow,
+        fallback: Option<&FallbackStart>,
+    ) -> Result<(StartedVersion, Value), String> {
+        if let Some(FallbackStart { former, .. }) = fallback {
+            let bundle = serde_json::from_str(&former.bundle).map_err(|error| error.to_string())?;
+            return Ok((former.clone(), bundle));
+        }
+
+        let bundle = self.context.registry().bundle_of(desired.document()).await;
+        let bundle = bundle.map_err(|error| error.to_string())?;
+        let started = StartedVersion {
+            revision: desired.revision,
+            bundle: bundle.to_string().into(),
+        };
+        Ok((started, bundle))
+    }
+
+    async fn give_orders(
+        &self,
+        plan: &WorkflowPlan,
+        desired: &DesiredWorkflow,
+        fallback: Option<&FallbackStart>,
+    ) {
+        let context = &self.context;
+        give_orders(&context.engine, &plan.id, (*desired.orders).clone());
+        if let Some(FallbackStart { former, .. }) = fallback {
+            let sinks = plan.sinks.iter().map(|sink| sink.id.to_string()).collect();
+            let unhalted =
+                fallback::unhalted_sinks(context, &plan.id, desired, former, sinks).await;
+            defer_orders(&context.engine, &plan.id, unhalted);
+        }
+    }
+
     /// Records in the store where a workflow keeps its messages, and stops it if that fails.
     async fn record_buffer(
         &self,
         workflow: &Workflow,
-        desired: &DesiredWorkflow,
+        bundle: &Value,
         acquired: &AcquiredLease,
     ) -> Result<(), String> {
         let context = &self.context;
+        let document = BundleRef::from(bundle)
+            .workflow()
+            .members()
+            .cloned()
+            .unwrap_or_default();
         let recorded = async {
-            handover::record_start(context, workflow, desired.document(), &acquired.lost).await?;
+            handover::record_start(context, workflow, &document, &acquired.lost).await?;
             remote_buffers::record_start(context, workflow).await
         };
         let Err(reason) = recorded.await else {
@@ -298,9 +398,6 @@ impl WorkflowStarter {
         let (context, engine, epoch) = (&self.context, &self.context.engine, ownership.epoch);
         let previous = remote_buffers::previous(context, id).await;
         let previous = previous.map_err(|error| error.to_string())?;
-        if let Some(update) = desired.backlog_update {
-            hermod_engine::internal::request_backlog_update(engine, id, update);
-        }
         let after = previous.as_ref();
         let started = match &desired.group {
             Some(group) => {

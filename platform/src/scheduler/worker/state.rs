@@ -4,10 +4,11 @@ use std::{collections::HashMap, time::Duration};
 
 use hermod_api::platform::extended::ExtendedWorkflowStatus;
 use hermod_engine::{AcknowledgmentLevel, DrainOutcome, Workflow, WorkflowOutcome};
+use hermod_model::resources::PendingVersion;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::desired::DesiredWorkflow;
+use super::{desired::DesiredWorkflow, fallback::StartedVersion};
 use crate::{
     context::PlatformContext,
     scheduler::{rotation, status},
@@ -20,6 +21,9 @@ const DRAIN_TIMEOUT: Duration = Duration::from_hours(24 * 365);
 pub(super) struct OwnedWorkflow {
     pub(super) workflow: Workflow,
     pub(super) desired: DesiredWorkflow,
+    /// The version that runs, and the latest one if that could not start.
+    pub(super) started: StartedVersion,
+    pub(super) pending: Option<PendingVersion>,
     pub(super) epoch: u64,
     pub(super) lost: CancellationToken,
     /// Whether it has stopped ingesting, and ends once everything is delivered.

@@ -13,7 +13,10 @@ use hermod_api::{
         WorkflowTraceView, extended,
     },
 };
-use hermod_model::document::BundleRef;
+use hermod_model::{
+    document::BundleRef,
+    resources::{EditPlan, EditRequest},
+};
 use hermod_sdk::{Message, SourceCommand};
 use hermod_storage::{ReadConsistency, StoreTransaction};
 use serde_json::Value;
@@ -27,13 +30,18 @@ use crate::{
         tombstones, unreplicated,
     },
     cluster_buffer::{self, placement},
-    documents::{catalog, compatibility::BACKLOG_UPDATES, trace},
+    documents::{
+        catalog,
+        compatibility::{BACKLOG_UPDATES, SINK_ORDERS},
+        trace,
+    },
     scheduler::buffer_choice,
     scheduler::{
         cluster_status::{self, WorkflowOwner},
         deletion, grpc_sources, handover, ordering, stored_resend_job,
     },
     services::{
+        edits,
         handler::{list_retained, send_source_command},
         queues::unblock_orphan,
         retained, sink_controls, tables,
@@ -70,6 +78,20 @@ impl WorkflowService for ApiBackend {
 
     fn supports_backlog_updates(&self) -> bool {
         self.context.compatibility.all_support(BACKLOG_UPDATES)
+    }
+
+    fn supports_sink_orders(&self) -> bool {
+        self.context.compatibility.all_support(SINK_ORDERS)
+    }
+
+    async fn plan_edit(&self, workflow: &str, bundle: &Value, request: &EditRequest) -> EditPlan {
+        let owner = self.owner_name(workflow).await;
+        let request = rpc::NodeEditRequest {
+            workflow: workflow.to_owned(),
+            bundle: bundle.clone(),
+            request: request.clone(),
+        };
+        edits::plan_anywhere(&self.handler, owner.as_deref(), request).await
     }
 
     fn parse_document(&self, text: &str) -> Result<Value, PlatformError> {

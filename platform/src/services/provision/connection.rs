@@ -1,6 +1,7 @@
 //! The sources and sinks of a provisioned workflow: their IDs in the store, and their secrets.
 
 use hermod_api::{internal::expand_pairs, platform::ConnectorDirection, secret_pointers};
+use hermod_engine::internal::Edition;
 use hermod_model::document::{BundleRef, ConnectorRef, WorkflowRef};
 use hermod_storage::{
     ObjectKey, ObjectKind, Revision,
@@ -45,6 +46,7 @@ pub(super) async fn read(
             let scoped_id =
                 scoped_id_if_needed(context, kind, direction, workflow, &document, &referenced)
                     .await?;
+            document.shift_remove("shared_definition");
             if let Some(scoped_id) = &scoped_id {
                 rename(workflow, kind, &id, scoped_id);
                 if kind == ObjectKind::Sink {
@@ -109,7 +111,7 @@ fn with_pairs_expanded(direction: ConnectorDirection, declared: &Value) -> Map<S
 
 /// Resolves ID collisions. Source and sink IDs are local to a document but global in the store. If
 /// another workflow uses the ID for a different source or sink, returns the ID prefixed with this
-/// workflow's.
+/// workflow's. From edition 3 on, even an identical one is shared only on request.
 async fn scoped_id_if_needed(
     context: &PlatformContext,
     kind: ObjectKind,
@@ -118,6 +120,7 @@ async fn scoped_id_if_needed(
     document: &Map<String, Value>,
     referenced: &ConnectorReferences,
 ) -> Result<Option<String>, ProvisionError> {
+    let mut is_owned = Edition::of_workflow(workflow).owns_inline_parts();
     let (workflow, id) = (text(workflow, "id"), text(document, "id"));
     let (key, scoped_id) = (ObjectKey::new(kind, id), format!("{workflow}.{id}"));
     if referenced.names(&ObjectKey::new(kind, scoped_id.as_str())) {
@@ -127,14 +130,20 @@ async fn scoped_id_if_needed(
     let Some((_, existing)) = read_stored(context, &key).await? else {
         return Ok(None);
     };
-    let others = context.registry().users_of(&key).await?;
-    let is_taken = others.iter().any(|other| other != workflow);
+    let mut others = context.registry().users_of(&key).await?;
+    others.retain(|other| other != workflow);
+    if others.is_empty() || referenced.names(&key) {
+        return Ok(None);
+    }
+
+    for other in &others {
+        let stored = context.registry().find(ObjectKind::Workflow, other).await?;
+        is_owned |= stored.is_some_and(|it| Edition::of_workflow(&it.document).owns_inline_parts());
+    }
     let mut document = document.clone();
+    is_owned &= document.shift_remove("shared_definition") != Some(true.into());
     context.complete_new(direction, &mut document, existing.as_object());
-    Ok(
-        (is_taken && !referenced.names(&key) && existing != Value::Object(document))
-            .then_some(scoped_id),
-    )
+    Ok((is_owned || existing != Value::Object(document)).then_some(scoped_id))
 }
 
 /// Rewrites a workflow's references to a source or sink.

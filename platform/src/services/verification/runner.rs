@@ -13,9 +13,9 @@ use tokio::time::{sleep, timeout};
 use super::recorder::{ResultRecorder, TableStatusWriter};
 use crate::{
     context::PlatformContext,
+    scheduler::plans::build_plan,
     services::{
         handler::send_source_command,
-        plans::build_plan,
         tables::{StatusChange, record_verifications},
     },
 };

@@ -45,8 +45,9 @@ pub(super) const WORKFLOW_STATUS: ViewerFields = ViewerFields(&[
         "/source",
         "id type newest_ms blocked blocked_since_ms blocked_latest_ms failures report \
          error_kind cause workflow_cause idempotency_window_seconds tables orphaned lag old_steps \
-         old_steps_locked",
+         old_steps_locked pending_version",
     ),
+    ("/source/pending_version", "version reason"),
     ("/source/lag", "age_ms behind bottleneck catch_up_ms"),
     ("/source/lag/bottleneck", "kind id"),
     ("/source/tables", "count diverged diverged_names"),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use hermod_connectors_kit::offset::LockedSqlOffset;
 use hermod_sdk::{
-    Batch, CommittedOffset, ConnectorError, IndexDefinition, Position, SinkContext,
+    Batch, CommittedOffset, ConnectorError, IndexDefinition, Position, SinkContext, Text,
     internal::BrokenForeignKey,
 };
 
@@ -152,6 +152,16 @@ pub trait SqlSinkConnection: Send + 'static {
 
     /// Returns whether a table has no rows.
     async fn is_empty(&mut self, table: &SqlTargetTable) -> Result<bool, ConnectorError>;
+
+    /// Returns false if a table has no row in which each of the columns has the value with that text.
+    #[doc(hidden)]
+    async fn may_have_row(
+        &mut self,
+        _table: &SqlTargetTable,
+        _key: &[(Text, String)],
+    ) -> Result<bool, ConnectorError> {
+        Ok(true)
+    }
 
     /// Lists a table's indexes on plain columns, including its primary key.
     async fn indexes(

@@ -134,6 +134,25 @@ pub struct TableSideEffects {
 }
 
 impl SqlTargetTable {
+    /// Returns a query that has a result if the row with a key exists.
+    #[doc(hidden)]
+    pub fn row_query(
+        &self,
+        key: &[(hermod_sdk::Text, String)],
+        quoted: impl Fn(&str) -> String,
+        literal: impl Fn(&str) -> String,
+    ) -> String {
+        let conditions: Vec<String> = key
+            .iter()
+            .map(|(column, value)| format!("{} = {}", quoted(column), literal(value)))
+            .collect();
+        format!(
+            "SELECT '' FROM {} WHERE {} LIMIT 1",
+            self.sql,
+            conditions.join(" AND ")
+        )
+    }
+
     /// Creates a table without a key.
     pub fn new(name: SqlTableName, sql: String, columns: Vec<SqlTableColumn>) -> Self {
         Self {

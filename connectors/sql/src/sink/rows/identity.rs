@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use hermod_connectors_kit::value::{Conversion, Domain, SourceType, TextDomain};
-use hermod_sdk::{Column, ColumnKind, Message, Operation, TargetRowId, internal::for_each_field};
+use hermod_sdk::{
+    Column, ColumnKind, Message, Operation, TargetRowId, Text, internal::for_each_field,
+};
 
 use super::{key_normalization::append_normalized, selection::select_values};
 use crate::{
@@ -73,10 +75,52 @@ impl RowKeySource {
     pub(crate) fn identify(&self, message: &Message) -> Option<TargetRowId> {
         match self {
             Self::MessageId(name) => Some(TargetRowId::new(name, &message.id)),
+            _ => self.with_key(message, row_id),
+        }
+    }
+
+    /// Returns each key column of a table with the text of a message's value. Returns `None` unless all
+    /// are integers, text or UUIDs, which every database reads from that text.
+    pub(crate) fn plain_key(
+        &self,
+        table: &SqlTargetTable,
+        message: &Message,
+    ) -> Option<Vec<(Text, String)>> {
+        if let Self::MessageId(_) = self {
+            let key = key_columns(table);
+            let is_id = matches!(&key[..], [only] if *only.spec.name == *"id");
+            return is_id.then(|| vec![(key[0].spec.name.clone(), message.id.to_string())]);
+        }
+
+        self.with_key(message, |_, columns, cells| {
+            let values = cells.iter().zip(columns).map(|(cell, column)| {
+                let value = column
+                    .domain
+                    .admit(*cell.value()?, SourceType::default())
+                    .ok()?;
+                let is_plain = matches!(
+                    column.spec.kind,
+                    ColumnKind::Integer | ColumnKind::Text | ColumnKind::Uuid
+                );
+                is_plain.then(|| (column.spec.name.clone(), value.text().into_owned()))
+            });
+            values
+                .collect::<Option<Vec<_>>>()
+                .filter(|key| !key.is_empty())
+        })
+    }
+
+    fn with_key<T>(
+        &self,
+        message: &Message,
+        read: impl FnOnce(&SqlTableName, &[SqlTableColumn], &[RawCell<'_>]) -> Option<T>,
+    ) -> Option<T> {
+        match self {
+            Self::MessageId(_) => None,
             Self::Configured(configured) => {
                 let values = select_values(configured, message, false).ok()?;
                 let cells: Vec<_> = values.iter().map(|value| value.cell().0).collect();
-                row_id(&configured.table.name, &configured.table.columns, &cells)
+                read(&configured.table.name, &configured.table.columns, &cells)
             }
             Self::Fields(name, columns) => {
                 let body = match &message.before {
@@ -87,7 +131,7 @@ impl RowKeySource {
                     }
                     _ => message.payload.bytes(),
                 };
-                row_id(name, columns, &key_cells(columns, &body)?)
+                read(name, columns, &key_cells(columns, &body)?)
             }
         }
     }

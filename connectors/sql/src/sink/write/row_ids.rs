@@ -18,17 +18,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                 .collect());
         }
 
-        // Tables are only looked up, which involves no records and no offset.
-        let empty = Batch {
-            records: Vec::new(),
-            token: BatchToken {
-                stream: self.cx.stream.clone(),
-                epoch: self.cx.epoch,
-                first: 0,
-                last: 0,
-                position: None,
-            },
-        };
+        let empty = self.empty_batch();
         let runs: Vec<_> = messages
             .chunk_by(|one, next| one.has_same_table(next))
             .collect();
@@ -48,5 +38,46 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             rows.extend(run.iter().map(|message| source.as_ref()?.identify(message)));
         }
         Ok(rows)
+    }
+
+    pub(super) async fn lacks_row(mut self, message: &Message) -> Result<bool, ConnectorError> {
+        let (table, source) = if let Some(configured) = self.store.configured_table() {
+            (
+                configured.table.clone(),
+                RowKeySource::of_configured(&configured),
+            )
+        } else {
+            let empty = self.empty_batch();
+            match self.tables(&empty).try_find(message).await? {
+                None => return Ok(false),
+                Some((_, None)) => return Ok(true),
+                Some((name, Some(known))) => {
+                    let source = RowKeySource::of_table(name, Some(&known.table), self.settings);
+                    (known.table.clone(), source)
+                }
+            }
+        };
+
+        let Some(key) = source
+            .plain_key(&table, message)
+            .filter(|_| table.versions.is_none())
+        else {
+            return Ok(false);
+        };
+        Ok(!self.store.may_have_row(&table, &key).await?)
+    }
+
+    /// Looking up a table involves no records and no offset.
+    fn empty_batch(&self) -> Batch {
+        Batch {
+            records: Vec::new(),
+            token: BatchToken {
+                stream: self.cx.stream.clone(),
+                epoch: self.cx.epoch,
+                first: 0,
+                last: 0,
+                position: None,
+            },
+        }
     }
 }

@@ -319,6 +319,26 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         Ok(rows)
     }
 
+    /// Returns for each message whether its table certainly has no row with its key.
+    #[doc(hidden)]
+    pub async fn find_missing_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<bool>, ConnectorError> {
+        let mut session = self.take_session_for(messages.iter().copied()).await?;
+        let mut missing = Vec::with_capacity(messages.len());
+        let limit = self.setup.limit;
+        for message in messages {
+            let deadline = WriteDeadline::default();
+            let lookup = Box::pin(self.start_write(&mut session, &deadline).lacks_row(message));
+            let result = timeout(limit, lookup).await;
+            missing.push(result.map_err(|_| timed_out("looking for a row", limit))??);
+        }
+
+        self.session = Some(session);
+        Ok(missing)
+    }
+
     fn start_write<'a>(
         &'a mut self,
         session: &'a mut SqlSinkSession<D::Store>,

@@ -231,6 +231,15 @@ impl SqlSinkConnection for SqliteSinkConnection {
         Ok(self.query_as_text(&query).await?.is_empty())
     }
 
+    async fn may_have_row(
+        &mut self,
+        table: &SqlTargetTable,
+        key: &[(hermod_sdk::Text, String)],
+    ) -> Result<bool, ConnectorError> {
+        let query = table.row_query(key, |name| self.quoted(name), |text| self.literal(text));
+        Ok(!self.query_as_text(&query).await?.is_empty())
+    }
+
     async fn indexes(
         &mut self,
         table: &SqlTargetTable,

@@ -10,7 +10,7 @@ use crate::{
     delivery::{
         FlowControl,
         dispatcher::{
-            GraphVersion, GraphVersions, TransactionalSources, failures::UnreadableMarks,
+            GraphVersion, GraphVersions, Rerouting, TransactionalSources, failures::UnreadableMarks,
         },
     },
     observe::{
@@ -26,6 +26,9 @@ pub(crate) struct EvaluatorContext {
     /// Whether to skip everything except replayed dead letters, because the source still has the
     /// other messages.
     pub(crate) only_replays: bool,
+    /// Whether the output goes to the sinks' writers.
+    pub(crate) is_in_turn: bool,
+    pub(crate) rerouting: Arc<Rerouting>,
     pub(crate) transactions: TransactionalSources,
     pub(crate) sinks: Arc<[Text]>,
     pub(crate) dead_letters: Option<DeadLetterQueue>,
@@ -47,6 +50,7 @@ impl EvaluatorContext {
     pub(crate) fn out_of_turn(&self) -> Self {
         Self {
             progress: Arc::new(DeliveryProgress::new(&vec![0; self.sinks.len()], None)),
+            is_in_turn: false,
             taps: Arc::default(),
             crash_watch: None,
             unreadable_marks: Arc::default(),
@@ -56,8 +60,13 @@ impl EvaluatorContext {
 
     /// Returns a context that shows what another version would make of messages.
     pub(crate) fn as_if(&self, version: &GraphVersion) -> Self {
+        self.with_versions(&GraphVersions::new(vec![(0, version.graph.clone())]))
+    }
+
+    /// The same for several versions. Nothing is counted.
+    pub(crate) fn with_versions(&self, versions: &GraphVersions) -> Self {
         Self {
-            versions: GraphVersions::new(vec![(0, version.graph.clone())]),
+            versions: versions.uncounted(),
             metrics: EngineMetrics::new(),
             ..self.out_of_turn()
         }

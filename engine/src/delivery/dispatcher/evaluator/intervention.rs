@@ -1,4 +1,4 @@
-//! Lets an operator's skip or unblock get past a message that waits for a lookup.
+//! Lets an operator's skip or unblock get past the steps (I16).
 
 use hermod_sdk::Message;
 
@@ -7,9 +7,64 @@ use crate::{
     buffer::BufferEntry,
     delivery::{FlowControl, dispatcher::GraphVersion},
     graph::{GraphInput, SinkSet},
+    primitives::stop::StopReason,
+    tables::is_table_change,
 };
 
 impl GraphEvaluator {
+    /// Passes an entry around the steps for the sinks that skip it, and returns the other sinks.
+    pub(super) fn bypass_for_skips(
+        &self,
+        entry: &BufferEntry,
+        version: &GraphVersion,
+        enabled_sinks: SinkSet,
+        output: &mut ChunkOutput<'_>,
+    ) -> SinkSet {
+        let skipping = self.skipping(entry.seq, enabled_sinks);
+        // I12: steps that wait for nothing still run on a change, so that only the tables that reach
+        // the sink are marked.
+        if skipping.is_empty()
+            || !self.is_in_turn
+            || (version.is_reproducible && is_table_change(&entry.message))
+        {
+            return enabled_sinks;
+        }
+        let Some((_, addressed)) = self.route(entry, skipping) else {
+            return enabled_sinks;
+        };
+
+        let reached = version.graph.sinks_ahead_of(&entry.message);
+        push_stand_in(entry, addressed.intersection(reached), output);
+        enabled_sinks.without(skipping)
+    }
+
+    /// Waits for a decoder or the encoders to become ready. Returns false if all of the sinks skip the
+    /// message first.
+    pub(super) async fn unless_skipped(
+        &self,
+        seq: u64,
+        sinks: SinkSet,
+        preparation: impl Future<Output = Result<(), StopReason>>,
+    ) -> Result<bool, StopReason> {
+        let skipped = async {
+            for sink in sinks.iter() {
+                self.flows[sink].wait_until_skipped(seq).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            prepared = preparation => prepared.map(|()| true),
+            () = skipped, if self.is_in_turn && !sinks.is_empty() => {
+                self.status.set_reason(None);
+                Ok(false)
+            }
+        }
+    }
+
+    fn skipping(&self, seq: u64, sinks: SinkSet) -> SinkSet {
+        sinks.filter(|sink| seq < self.flows[sink].skip_until())
+    }
+
     /// Settles an entry that waits at a step for those of the sinks that an operator has released
     /// from it, and returns them.
     pub(super) fn intervene(
@@ -26,22 +81,8 @@ impl GraphEvaluator {
         };
         let waiting = version.graph.downstream_sinks(step).intersection(sinks);
 
-        let mut released = SinkSet::default();
-        for (sink, _) in self
-            .flows_of(waiting)
-            .filter(|(_, flow)| seq < flow.skip_until())
-        {
-            released.insert(sink);
-        }
-        if !released.is_empty() {
-            // The writer counts and drops it. The payload is left out, because no step has masked it.
-            let stand_in = Message {
-                payload: bytes::Bytes::new().into(),
-                before: None,
-                ..entry.message.clone()
-            };
-            output.push_to(released, seq, &stand_in);
-        }
+        let mut released = self.skipping(seq, waiting);
+        push_stand_in(entry, released, output);
 
         let reason = self
             .flows_of(enabled_sinks)
@@ -88,5 +129,17 @@ impl GraphEvaluator {
             .map(|flow| &**flow)
             .enumerate()
             .filter(move |(sink, _)| sinks.contains(*sink))
+    }
+}
+
+/// The writer counts and drops it. The payload is left out, because no step has masked it.
+pub(super) fn push_stand_in(entry: &BufferEntry, sinks: SinkSet, output: &mut ChunkOutput<'_>) {
+    if !sinks.is_empty() {
+        let stand_in = Message {
+            payload: bytes::Bytes::new().into(),
+            before: None,
+            ..entry.message.clone()
+        };
+        output.push_to(sinks, entry.seq, &stand_in);
     }
 }

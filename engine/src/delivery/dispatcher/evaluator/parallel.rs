@@ -135,7 +135,8 @@ impl ParallelEvaluator {
             && self.cx.taps.count() == 0
             && Arc::ptr_eq(version, last_version)
             && version.graph.computes()
-            && !version.graph.has_ordered_effects();
+            && !version.graph.has_ordered_effects()
+            && !self.cx.rerouting.may_concern(entries);
         is_independent.then_some(version)
     }
 

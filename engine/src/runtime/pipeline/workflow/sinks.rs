@@ -2,14 +2,22 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use hermod_sdk::Text;
+use hermod_wal::Log;
+
 use super::Workflow;
-use crate::buffer::ownership::BacklogKeys;
 use crate::{
+    buffer::{WorkflowBuffer, ownership::BacklogKeys},
     delivery::{
         FlowControl,
         queue_calls::{QueueError, QueueRequest, QueueResponse},
     },
-    observe::{flow::SinkFlow, lag::WorkflowLag},
+    graph::{sinks_after, stateful_kind},
+    observe::{
+        flow::SinkFlow,
+        lag::{BottleneckKind, WorkflowLag},
+    },
+    runtime::transition::BacklogState,
     storage::log::LogError,
 };
 
@@ -44,6 +52,40 @@ impl Workflow {
         self.progress().low().next < self.shared.versions.locked_until
     }
 
+    /// Returns whether the run has yet to end.
+    pub(in crate::runtime) fn is_live(&self) -> bool {
+        !self.shared.stopped.is_cancelled()
+    }
+
+    pub(in crate::runtime) fn buffer_log(&self) -> Option<Log> {
+        match &self.shared.buffer {
+            WorkflowBuffer::File(file) => Some(file.log().clone()),
+            WorkflowBuffer::Ring(_) => None,
+        }
+    }
+
+    /// Returns the step that messages are waiting for.
+    pub(in crate::runtime) fn slow_step(&self) -> Option<String> {
+        let bottleneck = self.lag(Duration::MAX)?.bottleneck;
+        (bottleneck.kind == BottleneckKind::Step).then_some(bottleneck.id)
+    }
+
+    /// Adds to the stored state of the buffer what only the run knows.
+    pub(in crate::runtime) fn describe_backlog(&self, state: &mut BacklogState) {
+        let location = &self.shared.plan.options.buffer_location;
+        state.remote_sink = location.remote_sink().map(|id| id.to_owned().into());
+
+        for (index, sink) in self.status().sinks.into_iter().enumerate() {
+            if let Some(backlog) = state.sinks.get_mut(&sink.id) {
+                backlog.keeps_up = sink.trouble.is_none()
+                    && !self.shared.flows[index].is_paused()
+                    && !self.progress().is_blocked()
+                    && self.progress().parked_records(index) == 0
+                    && self.shared.sink_lag(index).is_none();
+            }
+        }
+    }
+
     /// Returns each sink's current flow control state, in status order.
     pub fn flows(&self) -> Vec<SinkFlow> {
         let flows = self.shared.flows.iter().enumerate();
@@ -73,8 +115,12 @@ impl Workflow {
         }
     }
 
-    pub(in crate::runtime) fn halt_sinks(&self) {
-        self.shared.flows.iter().for_each(|flow| flow.halt());
+    pub(in crate::runtime) fn halt_sinks(&self, except: &BTreeSet<String>) {
+        for (sink, flow) in self.shared.plan.sinks.iter().zip(&self.shared.flows) {
+            if !except.contains(&*sink.id) {
+                flow.halt();
+            }
+        }
     }
 
     /// Passes a consumer's request to one of the workflow's queues.
@@ -106,12 +152,27 @@ impl Workflow {
         flow.inspect(|flow| flow.retry_now()).is_some()
     }
 
-    /// Skips a sink's messages below `until` without delivering them. Returns whether the sink
-    /// exists.
+    /// Skips a sink's messages below `until` without delivering them, also in front of the stateful
+    /// steps that lead to no other sink. Returns whether the sink exists.
     pub fn skip_sink(&self, sink: &str, until: u64) -> bool {
-        let (_, end) = self.shared.buffer.bounds();
-        let flow = self.find_flow(sink);
-        flow.inspect(|flow| flow.skip(until.min(end))).is_some()
+        let until = until.min(self.next_seq());
+        for id in self.skipped_with(sink) {
+            self.find_flow(id).inspect(|flow| flow.skip(until));
+        }
+        self.find_flow(sink).is_some()
+    }
+
+    /// Returns a sink, and the stateful steps whose output only it gets.
+    fn skipped_with(&self, sink: &str) -> impl Iterator<Item = &Text> {
+        let plan = &self.shared.plan;
+        plan.sinks
+            .iter()
+            .filter(move |it| {
+                *it.id == *sink
+                    || (stateful_kind(it.kind).is_some()
+                        && sinks_after(&plan.graph, &it.id).into_iter().eq([sink]))
+            })
+            .map(|it| &it.id)
     }
 
     /// Like [`Self::skip_sink`], but the skip also holds after a restart, unless the buffer is a ring.
@@ -125,10 +186,9 @@ impl Workflow {
             return Ok(false);
         }
 
-        self.progress()
-            .outcomes()
-            .begin_skip(&sink.into(), until)
-            .await?;
+        for id in self.skipped_with(sink).collect::<Vec<_>>() {
+            self.progress().outcomes().begin_skip(id, until).await?;
+        }
         Ok(true)
     }
 

@@ -6,7 +6,7 @@ use hermod_model::document::BundleRef;
 
 use crate::{base::error::from_registry_error, context::PlatformContext, documents::catalog};
 
-pub(super) async fn stored_plan(
+pub(crate) async fn stored_plan(
     context: &PlatformContext,
     workflow: &str,
 ) -> Result<WorkflowPlan, PlatformError> {

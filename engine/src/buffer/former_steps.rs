@@ -1,0 +1,154 @@
+//! Remembers under which steps each sink has passed messages that are evaluated again.
+//!
+//! A fix or a replay may route such a message to a sink that has not received it (I16).
+
+use std::{collections::BTreeMap, ops::Range};
+
+use hermod_sdk::Text;
+use hermod_wal::{Batch, Log};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::{
+    graph::routes::{EVERY_MESSAGE, routes},
+    plan::GraphDocument,
+    storage::keys,
+};
+
+/// Maximum bytes per register.
+const PART_BYTES: usize = 60 << 10;
+
+/// The updates of a backlog's steps that some sink has yet to get through, oldest first.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct FormerSteps(pub(crate) Vec<ReplacedSteps>);
+
+/// What one update has replaced.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct ReplacedSteps {
+    /// Each version by the first sequence number that it applied to.
+    pub(crate) versions: Vec<(u64, StoredGraph)>,
+    /// The messages that each sink had passed, in ascending order.
+    pub(crate) passed: BTreeMap<Text, Vec<Range<u64>>>,
+}
+
+/// A graph that is stored as a string, so that its numbers keep their text.
+#[derive(Clone)]
+pub(crate) struct StoredGraph(pub(crate) GraphDocument);
+
+impl FormerSteps {
+    pub(crate) fn read(log: &Log, scope: &str) -> Result<Self, serde_json::Error> {
+        let mut parts = log.registers(&keys::former_steps(scope));
+        if parts.is_empty() {
+            return Ok(Self::default());
+        }
+
+        parts.sort();
+        let text: Vec<u8> = parts.into_iter().flat_map(|(_, part)| part).collect();
+        serde_json::from_slice(&text)
+    }
+
+    pub(crate) fn record(&self, log: &Log, scope: &str, batch: &mut Batch) {
+        let prefix = keys::former_steps(scope);
+        for (name, _) in log.registers(&prefix) {
+            batch.unset(&name);
+        }
+        if !self.0.is_empty() {
+            let text = serde_json::to_vec(self).expect("it has only strings and numbers");
+            for (part, bytes) in text.chunks(PART_BYTES).enumerate() {
+                batch.set(&format!("{prefix}{part:04}"), bytes);
+            }
+        }
+    }
+
+    /// Forgets the updates at which no sink had passed a message from `oldest` on.
+    pub(crate) fn forget_before(&mut self, oldest: u64) {
+        self.0.retain(|update| {
+            let mut ranges = update.passed.values().flatten();
+            ranges.any(|passed| passed.end > oldest)
+        });
+    }
+
+    pub(crate) fn rename_sink(&mut self, from: &Text, to: &Text) {
+        for update in &mut self.0 {
+            for (_, StoredGraph(graph)) in &mut update.versions {
+                graph.rename_sink(from, to);
+            }
+            update.passed.remove(to);
+            if let Some(passed) = update.passed.remove(from) {
+                update.passed.insert(to.clone(), passed);
+            }
+        }
+    }
+}
+
+impl Serialize for StoredGraph {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let text = serde_json::to_string(&self.0).map_err(serde::ser::Error::custom)?;
+        serializer.serialize_str(&text)
+    }
+}
+
+impl<'de> Deserialize<'de> for StoredGraph {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        GraphDocument::from_stored(text.as_bytes())
+            .map(Self)
+            .map_err(serde::de::Error::custom)
+    }
+}
+
+/// Since when each sink has been given the same choice of messages. A dead letter is older than any
+/// version that the buffer still has.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct RouteAges(BTreeMap<Text, RouteAge>);
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct RouteAge {
+    route: u64,
+    since_ms: i64,
+}
+
+impl RouteAges {
+    /// Returns the ages for a run that starts now. What is not stored may have just changed, unless the
+    /// sink gets every message.
+    pub(crate) fn continued(log: &Log, workflow: &str, graph: &GraphDocument, now_ms: i64) -> Self {
+        let stored = Self::read(log, workflow);
+        let ages = routes(graph).into_iter().map(|(sink, route)| {
+            let since_ms = match stored.as_ref().map(|stored| stored.0.get(&sink)) {
+                Some(Some(age)) if age.route == route => age.since_ms,
+                None if route == EVERY_MESSAGE => i64::MIN,
+                _ => now_ms,
+            };
+            (sink, RouteAge { route, since_ms })
+        });
+        Self(ages.collect())
+    }
+
+    pub(crate) fn read(log: &Log, workflow: &str) -> Option<Self> {
+        serde_json::from_slice(&log.register(&keys::route_ages(workflow))?).ok()
+    }
+
+    pub(crate) fn record(&self, workflow: &str, batch: &mut Batch) {
+        let value = serde_json::to_vec(self).expect("it has only strings and numbers");
+        // Without it, every route counts as new.
+        if value.len() <= PART_BYTES {
+            batch.set(&keys::route_ages(workflow), &value);
+        }
+    }
+
+    pub(crate) fn rename_sink(&mut self, from: &Text, to: &Text) {
+        if let Some(age) = self.0.remove(from) {
+            self.0.insert(to.clone(), age);
+        }
+    }
+
+    pub(crate) fn of(&self, sink: &str) -> Option<RouteAge> {
+        self.0.get(sink).copied()
+    }
+}
+
+impl RouteAge {
+    /// Returns whether the sink may choose the replay of a message although it has not chosen the message.
+    pub(crate) fn may_choose_anew(self, ingest_time_ms: i64, is_edited: bool) -> bool {
+        ingest_time_ms <= self.since_ms || (is_edited && self.route != EVERY_MESSAGE)
+    }
+}

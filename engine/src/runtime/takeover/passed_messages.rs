@@ -1,0 +1,128 @@
+//! Carries over what tells which messages a fix or a replay routes to a sink that has passed them.
+
+use std::{ops::Range, sync::Arc};
+
+use hermod_wal::{Batch, Log};
+
+use super::{StartError, compile, corrupt};
+use crate::{
+    buffer::former_steps::{FormerSteps, ReplacedSteps, RouteAges, StoredGraph},
+    delivery::dispatcher::{BacklogUpdate, GraphVersions, Rerouting},
+    graph::{SinkSet, routes::routes, stateful_kind, stranded_lookup},
+    plan::{ExecutionPlan, follows_row_exits, stores_rows},
+    primitives::clock,
+    storage::{keys, settled::SettledRanges},
+};
+
+pub(super) struct PassedMessages {
+    former: FormerSteps,
+    routes: RouteAges,
+}
+
+pub(crate) fn read_former_steps(log: &Log, scope: &str) -> Result<FormerSteps, StartError> {
+    FormerSteps::read(log, scope).map_err(|error| corrupt(&keys::former_steps(scope), &error))
+}
+
+impl PassedMessages {
+    /// Continues what a buffer has stored. `oldest` is its oldest undelivered message.
+    pub(super) fn new(
+        log: &Log,
+        plan: &ExecutionPlan,
+        mut former: FormerSteps,
+        oldest: u64,
+    ) -> Self {
+        former.forget_before(oldest);
+        Self {
+            former,
+            routes: RouteAges::continued(log, &plan.id, &plan.graph, clock::now_ms()),
+        }
+    }
+
+    /// Notes how far the sinks have come under the versions that this start replaces.
+    pub(super) fn add_update(
+        &mut self,
+        plan: &ExecutionPlan,
+        versions: Vec<(u64, StoredGraph)>,
+        cursors: &[u64],
+        settled: &[SettledRanges],
+    ) {
+        if versions.is_empty() || plan.sinks.len() < 2 {
+            return;
+        }
+        let sinks = plan.sinks.iter().zip(cursors).zip(settled);
+        let passed = sinks.map(|((sink, cursor), settled)| {
+            let ranges: Vec<Range<u64>> = std::iter::once(0..*cursor)
+                .chain(settled.ranges())
+                .collect();
+            (sink.id.clone(), ranges)
+        });
+        self.former.0.push(ReplacedSteps {
+            versions,
+            passed: passed.collect(),
+        });
+    }
+
+    pub(super) fn record(&self, log: &Log, plan: &ExecutionPlan, scope: &str, batch: &mut Batch) {
+        self.former.record(log, scope, batch);
+        if *plan.id == *scope {
+            self.routes.record(scope, batch);
+        }
+    }
+
+    pub(super) fn compile(&self, plan: &ExecutionPlan) -> Rerouting {
+        let row_sinks = SinkSet::all(plan.sinks.len()).filter(|index| {
+            let sink = &plan.sinks[index];
+            let terms = sink.factory.terms();
+            let keeps_rows =
+                stores_rows(&*sink.factory) || terms.overwrites_rows || follows_row_exits(&terms);
+            keeps_rows && terms.requests.is_none() && stateful_kind(sink.kind).is_none()
+        });
+        Rerouting::new(
+            self.former
+                .0
+                .iter()
+                .map(|update| compile_update(update, plan))
+                .collect(),
+            plan.sinks
+                .iter()
+                .map(|sink| self.routes.of(&sink.id))
+                .collect(),
+            row_sinks,
+        )
+    }
+}
+
+fn compile_update(update: &ReplacedSteps, plan: &ExecutionPlan) -> BacklogUpdate {
+    let current = routes(&plan.graph);
+    let all = SinkSet::all(plan.sinks.len());
+    let mut changed = SinkSet::default();
+    let mut compiled = Vec::new();
+    for (from, StoredGraph(graph)) in &update.versions {
+        let former = routes(graph);
+        changed = changed.union(all.filter(|index| {
+            let id = &plan.sinks[index].id;
+            former.get(id) != current.get(id)
+        }));
+        let runnable = compile(graph, plan)
+            .ok()
+            .filter(|_| stranded_lookup(graph, plan).is_none());
+        compiled.push(runnable.map(|graph| (*from, Arc::new(graph))));
+    }
+
+    let former = compiled
+        .into_iter()
+        .collect::<Option<Vec<_>>>()
+        .map(GraphVersions::new);
+    if let Some(former) = &former {
+        former.connect(&plan.lookup_sources);
+    }
+    let sinks = plan.sinks.iter();
+    BacklogUpdate {
+        former,
+        has_timed_out: false.into(),
+        passed: sinks
+            .map(|sink| update.passed.get(&sink.id).cloned().unwrap_or_default())
+            .collect(),
+        changed,
+    }
+}
