@@ -1,6 +1,7 @@
 import { queryOptions } from "@tanstack/react-query";
 import { isObject, member, parseExact, printExact, type JsonObject } from "../format/exact";
 import { api, rawBody, data, csrfHeader, versioned, type Schemas } from "./client";
+import { NO_ORDERS, orderParameters, type BacklogOrders } from "./previews";
 import { asProblem } from "./problem";
 import { parseWorkflow } from "./workflows";
 
@@ -91,7 +92,7 @@ export async function publishDraft(
   base: number | undefined,
   document: JsonObject,
   message: string,
-  appliesToBacklog = false,
+  orders: BacklogOrders = NO_ORDERS,
 ) {
   const request = api.POST("/api/workflows/{id}/draft/publish", {
     params: {
@@ -99,7 +100,7 @@ export async function publishDraft(
       ...pathParams(id),
       query: {
         ...(message === "" ? {} : { message }),
-        ...(appliesToBacklog ? { apply_to_backlog: true } : {}),
+        ...orderParameters(orders),
       },
     },
     ...rawBody(draftBody(base, document)),

@@ -2,6 +2,13 @@
 import { queryOptions } from "@tanstack/react-query";
 import { member, parseExact, type Json } from "../format/exact";
 import { api, csrfHeader, data, type Schemas } from "./client";
+import {
+  NO_ORDERS,
+  orderParameters,
+  sinkOrderParameters,
+  type BacklogOrders,
+  type EditPlan,
+} from "./previews";
 
 export type RollbackOptions = Schemas["RollbackRequest"];
 export type RollbackReport = Schemas["RollbackReport"];
@@ -29,16 +36,16 @@ export interface RollbackChange extends Omit<Schemas["RollbackChange"], "before"
 export interface RollbackPreview {
   readonly changes: readonly RollbackChange[];
   readonly notRestored: readonly NotRestored[];
-  readonly backlog: Schemas["RollbackPreview"]["backlog"];
+  readonly plan: EditPlan;
 }
 
 /** What a rollback would do to the workflow with this ETag. */
-export const rollbackPreviewQuery = (id: string, version: number, etag: string) =>
+export const rollbackPreviewQuery = (id: string, version: number, etag: string, orders = NO_ORDERS) =>
   queryOptions({
-    queryKey: ["workflow", id, "rollback", version, etag],
+    queryKey: ["workflow", id, "rollback", version, etag, orders],
     gcTime: 0,
     queryFn: async (): Promise<RollbackPreview> => {
-      const params = { path: { id, version } };
+      const params = { path: { id, version }, query: { ...orderParameters(orders), with_refusal: true } };
       const text = await data<string>(
         api.GET("/api/workflows/{id}/rollback/{version}", { params, parseAs: "text" }),
       );
@@ -48,14 +55,24 @@ export const rollbackPreviewQuery = (id: string, version: number, etag: string) 
         const documents = Array.isArray(exact) ? exact[index] : undefined;
         return { ...change, before: member(documents, "before"), after: member(documents, "after") };
       });
-      return { changes, notRestored: preview.not_restored, backlog: preview.backlog };
+      return { changes, notRestored: preview.not_restored, plan: preview.plan };
     },
   });
 
-export const rollBack = (id: string, version: number, etag: string, options: RollbackOptions) =>
+export const rollBack = (
+  id: string,
+  version: number,
+  etag: string,
+  options: Omit<RollbackOptions, "apply_to_backlog">,
+  orders: BacklogOrders,
+) =>
   data(
     api.POST("/api/workflows/{id}/rollback/{version}", {
-      params: { path: { id, version }, header: { ...csrfHeader.header, "If-Match": etag } },
-      body: options,
+      params: {
+        path: { id, version },
+        query: sinkOrderParameters(orders),
+        header: { ...csrfHeader.header, "If-Match": etag },
+      },
+      body: { ...options, apply_to_backlog: orders.appliesToBacklog },
     }),
   );

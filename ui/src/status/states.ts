@@ -108,10 +108,12 @@ export const openDeadLetters = (status: Status | null | undefined) => status?.de
  */
 export function healthOf(input: HealthInput): Health {
   const health = deliveryHealth(input);
+  const hasPendingVersion = input.status?.source?.pending_version != null;
+  if (health === "starting" && hasPendingVersion) return "degraded";
   if (health !== "running" && health !== "idle" && health !== "completed") return health;
   if (divergedTables(input.status) > 0) return "diverged";
   if (isBehind(input.status)) return "behind";
-  return openDeadLetters(input.status) > 0 ? "degraded" : health;
+  return hasPendingVersion || openDeadLetters(input.status) > 0 ? "degraded" : health;
 }
 
 /** Whether a user should look at a workflow. Dead letters and diverged tables count even while it is stopped. */

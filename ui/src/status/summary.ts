@@ -29,8 +29,14 @@ export const HEALTH_LABELS: Readonly<Record<Health, string>> = text.labels;
  */
 export function summarize(input: HealthInput): StatusSummary {
   const kind = healthOf(input);
-  const parts = [describeDivergence(input.status), detail(kind, input)];
+  const parts = [describePendingVersion(input.status), describeDivergence(input.status), detail(kind, input)];
   return { health: kind, label: HEALTH_LABELS[kind], detail: parts.filter(Boolean).join("; ") };
+}
+
+/** Says that the latest version does not run. Empty if it does. */
+function describePendingVersion(status: Status | null | undefined): string {
+  const pending = status?.source?.pending_version;
+  return pending ? text.pendingVersion(pending.version) : "";
 }
 
 /** Names the diverged tables, which no state may hide. Empty if there are none. */

@@ -28,6 +28,7 @@ export const summaryText = {
   },
   lag: (age: string, kind: string, name: string) => `lag of ${age}; ${kind} ${name} is the bottleneck`,
   catchingUp: (left: string) => `catching up, about ${left} left`,
+  pendingVersion: (version: number) => `version ${version} cannot start, so the earlier one goes on`,
   notCatchingUp: "not catching up",
   inFlight: (count: number) => `${messages(count)} in flight`,
   /** The failing source or sink, how many others are failing, for how long, and the error. */

@@ -20,8 +20,8 @@ import { text as base } from "../../text/en";
 import { newIdOf, publish, type PublishResult, type PublishOptions } from "./publish";
 import type { EditSession } from "./session";
 import type { DraftView } from "./useGraph";
-import { publishPreviewQuery } from "../../api/previews";
-import { BacklogChoice } from "../../components/BacklogChoice";
+import { NO_ORDERS, publishPreviewQuery } from "../../api/previews";
+import { EditPlanChoices } from "../../components/EditPlanChoices";
 
 const text = editorText.publish;
 
@@ -57,9 +57,9 @@ export function PublishDialog({
   const [name, setName] = useState(() => scalar(session.draft.getState().document["name"]) || session.id);
   const mine = useMemo(() => printExact(workflowOf(document)), [document]);
   const [note, setNote] = useState("");
-  const [appliesToBacklog, setAppliesToBacklog] = useState(false);
+  const [orders, setOrders] = useState(NO_ORDERS);
   const preview = useQuery({
-    ...publishPreviewQuery(session.id, printExact(without(document, ["sample"]))),
+    ...publishPreviewQuery(session.id, printExact(without(document, ["sample"])), orders),
     enabled: loaded !== undefined,
   });
   const save = useMutation({
@@ -79,8 +79,12 @@ export function PublishDialog({
         await client.invalidateQueries({ queryKey: [key] });
       }
     },
-    // On a conflict, load the newer version to show it.
-    onError: () => client.invalidateQueries({ queryKey: ["workflow", session.id] }),
+    // On a conflict, load the newer version or plan to show it.
+    onError: () =>
+      Promise.all([
+        client.invalidateQueries({ queryKey: ["workflow", session.id] }),
+        client.invalidateQueries({ queryKey: ["preview", session.id] }),
+      ]),
   });
   const published = save.data;
   const close = () => (published ? onDone(published) : onClose());
@@ -95,7 +99,7 @@ export function PublishDialog({
     save.reset();
     session.saved.setState({ base: { version: view.version, text: latestText } });
   };
-  const submit = (start: boolean) => save.mutate({ name, note, start, appliesToBacklog });
+  const submit = (start: boolean) => save.mutate({ name, note, start, orders });
   const isActive = loaded?.view.active === true;
   const hasChanges = changes.length > 0;
   return (
@@ -137,11 +141,7 @@ export function PublishDialog({
             <Changes loaded={loaded} mine={mine} changes={changes} />
           )}
           {(hasChanges || !isActive) && <Text size="sm">{isActive ? text.running : text.stopped}</Text>}
-          <BacklogChoice
-            backlog={preview.data?.backlog}
-            checked={appliesToBacklog}
-            onChange={setAppliesToBacklog}
-          />
+          {preview.data && <EditPlanChoices plan={preview.data.plan} orders={orders} onChange={setOrders} />}
           {!loaded && (
             <TextInput
               label={text.name}
@@ -187,7 +187,13 @@ export function PublishDialog({
                 </Button>
               )}
               {!published && (
-                <Button type="submit" loading={save.isPending} disabled={isActive && !hasChanges}>
+                <Button
+                  type="submit"
+                  loading={save.isPending}
+                  disabled={
+                    (isActive && !hasChanges && orders === NO_ORDERS) || preview.data?.plan.refusal != null
+                  }
+                >
                   {isActive ? text.action : text.andStart}
                 </Button>
               )}

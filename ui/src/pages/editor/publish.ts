@@ -1,5 +1,6 @@
 import { publishDraft } from "../../api/drafts";
 import { saveEdit, startWorkflow, type LoadedWorkflow } from "../../api/workflows";
+import { NO_ORDERS, type BacklogOrders } from "../../api/previews";
 import { Problem } from "../../api/problem";
 import { renamedConfig } from "../../editor/defaults";
 import { draftedConnectors, mapConfigs, workflowOf } from "../../editor/drafted";
@@ -14,7 +15,7 @@ export interface PublishOptions {
   readonly name: string;
   readonly note: string;
   readonly start: boolean;
-  readonly appliesToBacklog?: boolean;
+  readonly orders?: BacklogOrders;
 }
 
 /** The result. Publishing and starting succeed or fail independently. */
@@ -48,7 +49,7 @@ function create(session: EditSession, document: JsonObject, { name, note }: Omit
 export async function publish(
   session: EditSession,
   current: LoadedWorkflow | undefined,
-  { name, note, start, appliesToBacklog = false }: PublishOptions,
+  { name, note, start, orders = NO_ORDERS }: PublishOptions,
 ): Promise<PublishResult> {
   // Save the draft first, in case publishing fails.
   await flushDraft(session);
@@ -59,8 +60,8 @@ export async function publish(
   let loaded: LoadedWorkflow;
   if (!current) loaded = await create(session, document, { name, note });
   else if (current.text !== base.text) throw new Problem(412, {});
-  else if (hasConnectors || appliesToBacklog)
-    loaded = await publishDraft(session.id, current.view.version, document, note, appliesToBacklog);
+  else if (hasConnectors || orders !== NO_ORDERS)
+    loaded = await publishDraft(session.id, current.view.version, document, note, orders);
   else {
     const draftText = printExact(workflowOf(document));
     loaded = await saveEdit({

@@ -1,8 +1,9 @@
 import { Alert, Button, Checkbox, Group, List, Modal, PasswordInput, Stack, Text } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
 import { IconAlertTriangle } from "@tabler/icons-react";
-import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { keepPreviousData, useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
+import { NO_ORDERS } from "../../../api/previews";
 import { asProblem } from "../../../api/problem";
 import {
   rollBack,
@@ -19,7 +20,7 @@ import { text as commonText } from "../../../text/en";
 import { versionText as text } from "../../../text/versions";
 import { printDocument } from "./compare";
 import { WorkflowDiff } from "./VersionDiff";
-import { BacklogChoice } from "../../../components/BacklogChoice";
+import { EditPlanChoices } from "../../../components/EditPlanChoices";
 
 interface Props {
   id: string;
@@ -37,18 +38,19 @@ const OUTDATED_QUERIES = ["workflows", "sources", "sinks", "connections"];
 /** Saves an old version as a new one, with the sources, sinks and connections that the user selects. */
 export function RollBack({ id, version, etag, saved, active, onClose }: Props) {
   const client = useQueryClient();
-  const preview = useQuery({ ...rollbackPreviewQuery(id, version, etag), staleTime: Infinity });
   const [choices, setChoices] = useState<Record<string, boolean>>({});
   const [secrets, setSecrets] = useState<Record<string, string>>({});
-  const [appliesToBacklog, setAppliesToBacklog] = useState(false);
+  const [orders, setOrders] = useState(NO_ORDERS);
+  const preview = useQuery({
+    ...rollbackPreviewQuery(id, version, etag, orders),
+    staleTime: Infinity,
+    placeholderData: keepPreviousData,
+  });
   const isSelected = (change: RollbackChange) => choices[change.name] ?? !change.shared;
 
   const rollback = useMutation({
     mutationFn: () =>
-      rollBack(id, version, etag, {
-        ...optionsOf(preview.data?.changes ?? [], isSelected, secrets),
-        apply_to_backlog: appliesToBacklog,
-      }),
+      rollBack(id, version, etag, optionsOf(preview.data?.changes ?? [], isSelected, secrets), orders),
     // The entered secrets must not outlive the dialog.
     gcTime: 0,
     onSuccess: (workflow) => {
@@ -75,7 +77,7 @@ export function RollBack({ id, version, etag, saved, active, onClose }: Props) {
       title={text.title(id, version)}
       submit={text.rollback}
       pending={rollback.isPending}
-      blocked={stale || !preview.data}
+      blocked={stale || !preview.data || preview.data.plan.refusal != null}
       error={stale ? undefined : rollback.error}
       onConfirm={() => rollback.mutate()}
       onClose={onClose}
@@ -104,11 +106,7 @@ export function RollBack({ id, version, etag, saved, active, onClose }: Props) {
           </Stack>
         )}
       </Loaded>
-      <BacklogChoice
-        backlog={preview.data?.backlog}
-        checked={appliesToBacklog}
-        onChange={setAppliesToBacklog}
-      />
+      {preview.data && <EditPlanChoices plan={preview.data.plan} orders={orders} onChange={setOrders} />}
       {active && <Text size="sm">{text.running}</Text>}
     </Confirm>
   );
