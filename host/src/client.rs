@@ -198,7 +198,7 @@ impl ApiClient {
             url: self.server.api(path),
             body: None,
             etag: None,
-            header: None,
+            headers: Vec::new(),
             origin: None,
         }
     }
@@ -293,7 +293,7 @@ pub struct ApiRequestBuilder<'a> {
     url: reqwest::Url,
     body: Option<String>,
     etag: Option<String>,
-    header: Option<(&'static str, String)>,
+    headers: Vec<(&'static str, String)>,
     origin: Option<RequestBodyOrigin<'a>>,
 }
 
@@ -333,7 +333,7 @@ impl<'a> ApiRequestBuilder<'a> {
     /// Sets an additional header if it has a value.
     #[must_use]
     pub fn header_if(mut self, name: &'static str, value: Option<String>) -> Self {
-        self.header = value.map(|value| (name, value));
+        self.headers.extend(value.map(|value| (name, value)));
         self
     }
 
@@ -405,7 +405,7 @@ impl<'a> ApiRequestBuilder<'a> {
         if let Some(etag) = &self.etag {
             request = request.header(IF_MATCH, etag);
         }
-        if let Some((name, value)) = &self.header {
+        for (name, value) in &self.headers {
             request = request.header(*name, value);
         }
         if let Some(body) = &self.body {

@@ -50,7 +50,7 @@ test("removes a sink that is down and has a backlog, and refuses no webhook", as
 
   const edit = (async () => {
     await waitForStatus(page, "orders", ({ sinks }) =>
-      sinks.some((sink) => sink.trouble && sink.backlog > 5),
+      sinks.some((sink) => sink.blocked && sink.backlog > 5),
     );
     await openPage(page, "/workflows/orders/edit?node=to-legacy");
     await page.locator("[data-id=to-legacy]").click();

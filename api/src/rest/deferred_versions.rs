@@ -18,3 +18,12 @@ pub(crate) fn deferred(request: &ApiRequest) -> Vec<&str> {
         .map(str::trim)
         .collect()
 }
+
+/// Returns those of them that the client has validated with all its changes, so that they may be invalid in between.
+pub(crate) fn validated(request: &ApiRequest) -> Vec<&str> {
+    if request.headers.contains_key("x-defer-validation") {
+        deferred(request)
+    } else {
+        Vec::new()
+    }
+}

@@ -15,7 +15,7 @@ use serde_json::{Map, Value};
 use super::{
     connector_kind::CONNECTION_LISTS,
     context::ApiContext,
-    deferred_versions::deferred,
+    deferred_versions,
     error::{errors_only, forbidden, invalid},
     request::ApiRequest,
 };
@@ -62,8 +62,7 @@ pub(super) async fn check_change(
         }
         workflows.extend(context.registry.users_of(key).await?);
     }
-    // The client has validated these with all its changes, and saves them next.
-    for id in deferred(request) {
+    for id in deferred_versions::validated(request) {
         workflows.remove(id);
     }
     for id in workflows.iter().filter(|id| Some(id.as_str()) != except) {

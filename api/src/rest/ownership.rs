@@ -3,8 +3,10 @@
 //! Sources and sinks have one namespace, so a second definition would redirect the first workflow. To share
 //! one, a file refers to it, or marks its definition as shared. What two workflows already share stays so.
 
+use std::time::Duration;
+
 use hermod_engine::internal::Edition;
-use hermod_model::document::{BundleRef, ConnectorRef};
+use hermod_model::document::{BundleRef, ConnectorRef, WorkflowRef};
 use hermod_storage::{ObjectKey, ObjectKind, internal::object_name};
 use serde_json::{Map, Value};
 
@@ -17,6 +19,9 @@ use crate::{diagnostic::DocumentDiagnostic, http::problem::HttpProblem};
 
 /// The key that marks a definition as shared. It is not stored.
 pub(super) const SHARED: &str = "shared_definition";
+
+/// How long after its creation a source or sink may still be waiting for its workflow.
+const ADOPTION_TIME: Duration = Duration::from_secs(2);
 
 /// Fails if a bundle defines a source or sink of another workflow.
 pub(super) async fn ensure_own_parts(
@@ -32,11 +37,12 @@ pub(super) async fn ensure_own_parts(
     {
         for (index, part) in parts.enumerate().filter(|(_, part)| !part.is_shared()) {
             let key = ObjectKey::new(object_kind(direction), part.id().unwrap_or_default());
-            if context.registry.find(key.kind, &key.id).await?.is_none() {
+            let Some(stored) = context.registry.latest(key.kind, &key.id).await? else {
                 continue;
-            }
-            let users = context.registry.users_of(&key).await?;
-            if users.iter().any(|user| user == id) {
+            };
+            let mut users = users_once_settled(context, &key, stored.created_ms, workflow).await?;
+            let is_user = users.extract_if(.., |user| user == id).count() > 0;
+            if is_user && !only_refers(context, id, &key).await? {
                 continue;
             }
 
@@ -58,6 +64,33 @@ pub(super) async fn ensure_own_parts(
     } else {
         Err(invalid(errors))
     }
+}
+
+/// Returns a part's workflows. `apply` saves a part before its workflow, so a new one is given time to get it.
+async fn users_once_settled(
+    context: &ApiContext,
+    key: &ObjectKey,
+    created_ms: u64,
+    workflow: &Map<String, Value>,
+) -> Result<Vec<String>, HttpProblem> {
+    let users = context.registry.users_of(key).await?;
+    let age = Duration::from_millis(context.registry.store().now_ms().saturating_sub(created_ms));
+    if !users.is_empty()
+        || age >= ADOPTION_TIME
+        || !Edition::of_workflow(workflow).owns_inline_parts()
+    {
+        return Ok(users);
+    }
+
+    tokio::time::sleep(ADOPTION_TIME.saturating_sub(age)).await;
+    Ok(context.registry.users_of(key).await?)
+}
+
+/// Returns whether a saved workflow has a source or sink by an explicit reference.
+async fn only_refers(context: &ApiContext, id: &str, key: &ObjectKey) -> Result<bool, HttpProblem> {
+    let stored = context.registry.get(ObjectKind::Workflow, id).await?;
+    let mut steps = WorkflowRef::from(&stored.document).steps_of(key.kind.as_str());
+    Ok(steps.any(|step| step.is_reference() && step.ref_id() == Some(&*key.id)))
 }
 
 /// Marks the parts of an export that another workflow uses, if importing both would otherwise fail.

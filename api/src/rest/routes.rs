@@ -353,7 +353,7 @@ fn workflows() -> Vec<ApiRoute> {
         route(post("/api/workflows/{id}/rollback/{version}"), "rollBack", EDITOR, "Rolls back by saving an earlier version as a new one, with its sources and sinks", json::<RolledBackWorkflow>(), by!(workflow::rollback::roll_back))
             .optional_body::<RollbackRequest>().query(SINK_ORDERS).if_match().etag().errors(&[409, 422]),
         route(post("/api/workflows/{id}/plan"), "planEdit", EDITOR, "Returns what saving a bundle would do to the undelivered messages, or why it would be refused", json::<EditPlan>(), by!(workflow::edit::preview))
-            .body::<BundleDraft>().or_short_form(by!(short_form::plan)).query(&[APPLY_TO_BACKLOG]).query(SINK_ORDERS),
+            .body::<AnyObject>().or_short_form(by!(short_form::plan)).query(&[APPLY_TO_BACKLOG]).query(SINK_ORDERS),
         route(post("/api/workflows/{id}/apply-to-backlog"), "applyToBacklog", EDITOR, "Applies the current steps to the undelivered messages, as a new version", json::<WorkflowView>(), by!(workflow::edit::apply_to_backlog))
             .etag().errors(&[409]),
         route(get("/api/workflows/{id}/preview"), "previewAction", EDITOR, "Returns what an action would do, or why it is not possible", json::<ActionPreview>(), by!(workflow::effects::preview))

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Map, Value};
 
 use super::{lookup_query, stateful_kind};
-use crate::plan::{ExecutionPlan, GraphDocument, StepDocument};
+use crate::plan::{ExecutionPlan, GraphDocument};
 
 /// Why a backlog must keep its steps.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -87,42 +87,29 @@ fn stateful_steps(graph: &GraphDocument) -> BTreeMap<&str, StatefulDefinition<'_
         .collect()
 }
 
-/// Returns a step that followed a stateful step, and now only precedes it. The messages that the stateful
-/// step has already taken would pass it in neither place.
+/// Returns a type of step of which there are fewer after a stateful step than there were, and more before it.
 pub(crate) fn step_moved_before<'a>(
     old: &'a GraphDocument,
     new: &GraphDocument,
-    stateful: &'a str,
+    stateful: &str,
 ) -> Option<&'a str> {
-    let followed = steps_after(old, stateful);
-    let follows = steps_after(new, stateful);
-    let moved = old
-        .nodes
-        .iter()
-        .filter(|step| followed.contains(step.id.as_str()))
-        .find(|step| {
-            let mut copies = new
-                .nodes
-                .iter()
-                .filter(|it| it.kind == step.kind && it.config == step.config);
-            !copies
-                .clone()
-                .any(|copy| follows.contains(copy.id.as_str()))
-                && copies.any(|copy| {
-                    steps_after(new, &copy.id).contains(stateful) && !precedes(old, copy, stateful)
-                })
-        });
-    moved
-        .filter(|step| step.kind != "sink")
-        .map(|step| step.id.as_str())
-}
+    let count_around = |graph: &GraphDocument, kind: &str| {
+        let steps = steps_of(graph, kind);
+        let followers = steps_after(graph, stateful);
+        let before = steps
+            .iter()
+            .filter(|id| steps_after(graph, id).contains(stateful));
+        (
+            before.count(),
+            steps.iter().filter(|id| followers.contains(*id)).count(),
+        )
+    };
 
-/// Returns whether a graph has such a step before another one.
-fn precedes(graph: &GraphDocument, step: &StepDocument, later: &str) -> bool {
-    graph.nodes.iter().any(|it| {
-        it.kind == step.kind
-            && it.config == step.config
-            && steps_after(graph, &it.id).contains(later)
+    let kinds: BTreeSet<&str> = old.nodes.iter().map(|step| step.kind.as_str()).collect();
+    kinds.into_iter().find(|kind| {
+        let (was_before, was_after) = count_around(old, kind);
+        let (before, after) = count_around(new, kind);
+        before > was_before && after < was_after
     })
 }
 

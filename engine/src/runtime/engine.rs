@@ -484,7 +484,11 @@ impl Engine {
         if let Some(paused) = self.paused().get(&shared.plan.id) {
             Workflow::new(shared.clone()).pause_sinks(paused);
         }
-        if let Some(unhalted) = self.orders_for(&shared.scope).unhalted {
+        if let Some(unhalted) = self
+            .orders_for(&shared.scope)
+            .fallback
+            .and_then(|it| it.unhalted)
+        {
             Workflow::new(shared.clone()).halt_sinks(&unhalted);
         }
         let (dead_letters, workflow) = (

@@ -264,7 +264,7 @@ pub(crate) async fn take_over(
         position: start_position.position,
         generation: ownership.map_or(epoch, |ownership| ownership.generation),
         versions,
-        rerouting: Arc::new(passed.compile(plan)),
+        rerouting: Arc::new(passed.compile(plan, &transition.graphs)),
         only_replays: false,
         replica: ownership.map(|ownership| ownership.replica.clone()),
     })
@@ -280,7 +280,7 @@ async fn begin_transition(
 ) -> Result<Transition, StartError> {
     let workflow = &plan.id;
     let transition = Transition::plan(state, plan, orders);
-    transition.ensure_possible(workflow)?;
+    transition.ensure_possible(workflow, scope)?;
     transition.commit_renames(log, state, plan, scope).await?;
 
     let unused = state
@@ -322,7 +322,11 @@ fn record_transition(log: &Log, transition: &Transition, scope: &str, batch: &mu
 }
 
 fn record_removals(transition: &Transition, scope: &str, batch: &mut Batch) {
-    for removal in transition.removals.iter().filter(|it| !it.is_replaced) {
+    // A rename has moved them, and a new sink may have the ID.
+    let removals = transition.removals.iter();
+    for removal in
+        removals.filter(|it| !it.is_replaced && !matches!(it.fate, BacklogFate::HandedTo(_)))
+    {
         for name in keys::SINK_REGISTERS {
             batch.unset(&name(scope, &removal.sink));
         }
@@ -490,7 +494,7 @@ pub(crate) async fn take_over_orphan(
         position: None,
         generation: epoch,
         versions,
-        rerouting: Arc::new(passed.compile(plan)),
+        rerouting: Arc::new(passed.compile(plan, &transition.graphs)),
         only_replays: orphaned::is_level_delivered(log.log(), scope),
         replica: None,
     })

@@ -16,7 +16,7 @@ use hermod_sdk::Text;
 use super::takeover::{StartError, graph_versions::GraphHistory};
 use crate::{
     buffer::former_steps::StoredGraph,
-    graph::{BacklogObstacle, backlog_obstacle, stateful_kind, stranded_lookup},
+    graph::{BacklogObstacle, backlog_obstacle, stateful_kind, step_moved_before, stranded_lookup},
     plan::{BufferPlan, ExecutionPlan},
     storage::keys,
 };
@@ -32,10 +32,30 @@ pub(crate) struct EditOrders {
     pub(crate) sinks: Vec<SavedSinkOrder>,
     /// The sinks whose backlogs the node discards whenever they are removed.
     pub(crate) droppable: Vec<Text>,
-    /// Whether the version returns after its successor has failed to start.
-    pub(crate) is_fallback: bool,
-    /// The only sinks that it may then deliver to, if its steps are to be replaced in the backlog.
+    pub(crate) fallback: Option<Fallback>,
+}
+
+/// The return of a version whose successor has failed to start.
+#[derive(Clone, Debug)]
+pub(crate) struct Fallback {
+    pub(crate) version: u64,
+    /// The only sinks that it may deliver to, if its steps are to be replaced in the backlog.
     pub(crate) unhalted: Option<BTreeSet<String>>,
+}
+
+impl EditOrders {
+    /// Returns the ID of the latest order for a sink that counts as followed after a start. A fallback undoes
+    /// what its successor has followed, so that one follows it again.
+    fn followed_after(&self, followed: u64) -> u64 {
+        let orders = self.sinks.iter();
+        match &self.fallback {
+            None => orders.map(|saved| saved.id).fold(followed, u64::max),
+            Some(fallback) => orders
+                .filter(|saved| saved.version > fallback.version)
+                .map(|saved| saved.id - 1)
+                .fold(followed, u64::min),
+        }
+    }
 }
 
 /// The effects of starting a version.
@@ -55,6 +75,8 @@ pub(crate) struct Transition {
     pub(crate) taken_id: Option<(Text, Text)>,
     /// What is left in a buffer that the version no longer uses.
     pub(crate) abandoned: Option<SinkBacklog>,
+    /// Why messages that a stateful step takes would miss another step.
+    pub(crate) bypassed: Option<String>,
 }
 
 /// A sink or stateful step that the version lacks.
@@ -97,10 +119,8 @@ impl Transition {
             parts: Vec::new(),
             graphs: state.graphs.clone(),
             replaced: Vec::new(),
-            followed_order: orders
-                .sinks
-                .iter()
-                .fold(state.followed_order, |latest, saved| latest.max(saved.id)),
+            followed_order: orders.followed_after(state.followed_order),
+            bypassed: None,
             taken_id: None,
             abandoned: None,
             removals,
@@ -116,7 +136,18 @@ impl Transition {
             .collect();
         transition.taken_id = transition.find_taken_id(state, plan);
         transition.abandoned = transition.find_abandoned(state, plan);
-        transition.plan_steps(state, plan, orders.backlog_update);
+        let requested = orders.backlog_update;
+        let awaits_update = orders.fallback.as_ref().map(|it| it.unhalted.is_some());
+        match awaits_update {
+            None => transition.plan_steps(state, plan, requested),
+            // The successor's update is taken back, so that it also reaches what is accepted from now on.
+            Some(true) if state.graphs.backlog_update >= requested => {
+                transition.plan_steps(state, plan, u64::MAX);
+                transition.graphs.backlog_update = requested.saturating_sub(1);
+            }
+            Some(_) => transition.plan_steps(state, plan, 0),
+        }
+        transition.bypassed = transition.find_bypassed(state, plan);
         transition
     }
 
@@ -136,7 +167,7 @@ impl Transition {
     }
 
     /// Fails if the version cannot start without losing messages (I3).
-    pub(crate) fn ensure_possible(&self, workflow: &str) -> Result<(), StartError> {
+    pub(crate) fn ensure_possible(&self, workflow: &str, scope: &str) -> Result<(), StartError> {
         if let Some(left) = &self.abandoned {
             return Err(StartError::Corrupt {
                 name: keys::buffer(workflow),
@@ -151,6 +182,13 @@ impl Transition {
             return Err(StartError::RemovedSink {
                 sink: removal.sink.to_string(),
                 backlog: removal.messages,
+            });
+        }
+        // The steps of an orphaned buffer hold nothing, and its messages have no other way out.
+        if let Some(reason) = self.bypassed.clone().filter(|_| scope == workflow) {
+            return Err(StartError::Corrupt {
+                name: keys::buffer(workflow),
+                reason: format!("has messages that need the earlier steps, because {reason}"),
             });
         }
         match &self.taken_id {
@@ -182,6 +220,23 @@ impl Transition {
                 && !self.renames().any(|rename| rename == (*owner, *id))
         })?;
         Some((id.clone(), owner.clone()))
+    }
+
+    /// What a stateful step has taken continues with the new steps after it, so it would miss one that has moved.
+    fn find_bypassed(&self, state: &BacklogState, plan: &ExecutionPlan) -> Option<String> {
+        let (_, StoredGraph(running)) = state.graphs.stored_versions().pop()?;
+        state
+            .sinks
+            .iter()
+            .filter(|(id, _)| state.graphs.has_stateful_step(id))
+            .filter(|(_, step)| step.is_left_behind() || !self.replaced.is_empty())
+            .find_map(|(id, _)| {
+                let kind = step_moved_before(&running, &plan.graph, id)?;
+                Some(format!(
+                    "a `{kind}` step moves in front of `{id}`, whose messages would then miss it; add it there \
+                     first, and remove the one after `{id}` once they have passed"
+                ))
+            })
     }
 
     fn find_abandoned(&self, state: &BacklogState, plan: &ExecutionPlan) -> Option<SinkBacklog> {
@@ -253,11 +308,22 @@ fn plan_removals(
     let mut fates = follow_orders(state, plan, orders);
     let mut removals = Vec::new();
     for (id, backlog) in &state.sinks {
-        let is_replaced = plan.has_sink(id);
+        // A buffer may see a rename only after a new sink has taken the former ID.
+        let is_replaced =
+            plan.has_sink(id) && !matches!(fates.get(id), Some(BacklogFate::HandedTo(_)));
         if is_replaced && !backlog.holds_without_outlet(id, plan) {
             continue;
         }
 
+        // A fallback takes back the update that has routed messages to the sink.
+        let backlog = &SinkBacklog {
+            rerouted: if orders.fallback.is_some() {
+                0
+            } else {
+                backlog.rerouted
+            },
+            ..backlog.clone()
+        };
         let ordered = fates.remove(id);
         let fate = match ordered {
             Some(fate) => fate,
@@ -298,7 +364,7 @@ fn follow_orders(
     orders: &EditOrders,
 ) -> BTreeMap<Text, BacklogFate> {
     let mut fates = BTreeMap::new();
-    if orders.is_fallback {
+    if orders.fallback.is_some() {
         for (former, latest) in state.renames.vacant() {
             if !state.sinks.contains_key(former) && plan.has_sink(former) && !plan.has_sink(latest)
             {
@@ -308,7 +374,9 @@ fn follow_orders(
     }
 
     let saved = orders.sinks.iter();
-    for SavedSinkOrder { order, .. } in saved.filter(|saved| saved.id > state.followed_order) {
+    for SavedSinkOrder { order, .. } in
+        saved.filter(|saved| orders.fallback.is_none() && saved.id > state.followed_order)
+    {
         let named = BacklogFate::HandedTo(order.sink.clone().into());
         let holder = fates.iter().find(|(_, fate)| **fate == named);
         let sink: Text = holder.map_or_else(|| order.sink.clone().into(), |(id, _)| id.clone());
@@ -328,7 +396,7 @@ fn follow_orders(
                     && stateful_kind(sink.kind).is_none()
                     && !state.sinks.contains_key(successor)
             });
-            let is_sink = !plan.has_sink(id) && !state.graphs.has_stateful_step(id);
+            let is_sink = !state.graphs.has_stateful_step(id);
             is_new && is_sink && successors.insert(successor.clone())
         }
         _ => true,

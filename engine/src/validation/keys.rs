@@ -8,6 +8,9 @@ const WORKER: &str = "worker_id";
 /// Says that a source or sink in a file does not belong to that file's workflow.
 const SHARED: &str = "shared_definition";
 
+/// Says that a step's source or sink belongs to another workflow.
+pub(super) const IS_REFERENCE: &str = "is_reference";
+
 /// Tags for filtering lists.
 const TAGS: &str = "tags";
 
@@ -94,7 +97,7 @@ pub(crate) const SINK: UnparsedKeys = UnparsedKeys {
 
 pub(crate) const NODE: UnparsedKeys = UnparsedKeys {
     inert: &["unit_tests"],
-    silent: &["x", "y"],
+    silent: &["x", "y", IS_REFERENCE],
     unsupported: &[],
 };
 

@@ -8,7 +8,7 @@ mod checks;
 mod record;
 mod version;
 
-use std::{sync::atomic::Ordering, time::Duration};
+use std::{collections::BTreeSet, sync::atomic::Ordering, time::Duration};
 
 use hermod_engine::{
     DeadLetter, DeadLetterState, Engine, StartError, Workflow,
@@ -56,6 +56,8 @@ struct OperatorModel {
     orders: SavedOrders,
     /// Numbers orders and new sinks.
     counter: u64,
+    /// The number that was reached when the running version started.
+    started_at: u64,
     record: OperatorRecord,
 }
 
@@ -87,6 +89,7 @@ impl OperatorModel {
             saved: None,
             orders: SavedOrders::default(),
             counter: 0,
+            started_at: 0,
             running,
             limits,
             rng,
@@ -106,12 +109,13 @@ impl OperatorModel {
                 Ok(workflow) => {
                     trace!("{version:?} starts with {request:?}");
                     self.record.start(&self.running, &version, &request);
+                    self.started_at = self.counter;
                     self.running = version;
                     self.saved = None;
                     return workflow;
                 }
                 Err(StartError::RemovedSink { .. }) if self.record.may_be_refused => {
-                    defer_orders(engine, "w", None);
+                    defer_orders(engine, "w", self.started_at, None);
                 }
                 Err(error) => panic!("the preview is not true: {error}"),
             }
@@ -169,6 +173,7 @@ impl OperatorModel {
                 region,
                 is_bad,
                 version,
+                awaits_fix: self.record.is_halted,
                 payload,
             });
         }
@@ -364,8 +369,35 @@ impl OperatorModel {
         if self.rng.random_bool(0.15) {
             return false;
         }
+        if self.rng.random_bool(0.2) {
+            self.fail_after_takeover(node).await;
+        }
         node.workflow = self.start(&node.engine).await;
         true
+    }
+
+    /// The saved version takes over and fails, and the earlier one accepts messages in its place.
+    async fn fail_after_takeover(&mut self, node: &mut Node) {
+        let (version, request) = self.saved.clone().unwrap();
+        give_orders(&node.engine, "w", self.orders.clone());
+        let Ok(failed) = node.engine.start(version.plan(&self.targets)).await else {
+            return;
+        };
+        failed.abort();
+        failed.ended().await;
+        trace!("{version:?} fails with {request:?}");
+        self.record.start(&self.running, &version, &request);
+        self.record
+            .start(&version, &self.running, &EditRequest::default());
+
+        let unhalted = request.applies_to_backlog.then(BTreeSet::new);
+        defer_orders(&node.engine, "w", self.started_at, unhalted);
+        let former = node.engine.start(self.running.plan(&self.targets)).await;
+        node.workflow = former.expect("the running version goes on");
+        self.record.is_halted = request.applies_to_backlog && !self.record.may_be_refused;
+        self.send(node).await;
+        self.record.is_halted = false;
+        node.workflow.drain(Duration::from_millis(100)).await;
     }
 
     /// Saves a version, unless its plan refuses it.
@@ -375,11 +407,14 @@ impl OperatorModel {
         let plan = self.preview(node, version.plan(&self.targets), &request);
         for removed in &plan.removed_sinks {
             let target = self.running.target_of(&removed.id);
+            let backlog = backlog_of(&node.workflow, &removed.id);
             if self.record.was_always_down(&self.targets[target], target) {
-                assert_eq!(
-                    removed.messages,
-                    backlog_of(&node.workflow, &removed.id),
-                    "the preview is not true"
+                // It also counts what a fix may yet route to the sink.
+                let has_fix = self.orders.backlog_update.is_some();
+                assert!(
+                    removed.messages == backlog || (has_fix && removed.messages > backlog),
+                    "the preview is not true: {} of {backlog}",
+                    removed.messages
                 );
             }
         }
@@ -434,7 +469,17 @@ fn backlog_of(workflow: &Workflow, sink: &str) -> u64 {
 }
 
 fn open_letters(workflow: &Workflow) -> Vec<DeadLetter> {
-    let mut letters = workflow.dead_letters().unwrap().list(0, 100_000).unwrap();
+    let queue = workflow.dead_letters().unwrap();
+    let mut letters: Vec<DeadLetter> = Vec::new();
+    loop {
+        let page = queue
+            .list(letters.last().map_or(0, |last| last.seq + 1), 1000)
+            .unwrap();
+        if page.is_empty() {
+            break;
+        }
+        letters.extend(page);
+    }
     letters.retain(|letter| letter.state == DeadLetterState::Open);
     letters
 }

@@ -63,6 +63,7 @@ impl BufferRef<'_> {
 view! {
     /// A step of a workflow, which may stand for a source or sink.
     pub struct StepRef<'a> {
+        is_reference: bool,
         id: Option<&'a str>,
         name: Option<&'a str>,
         kind: &'a str = "type",

@@ -70,8 +70,9 @@ pub(super) struct ApplyArgs {
 pub(super) fn run(arguments: &ApplyArgs) -> Result<ProcessExit, CommandError> {
     let client = arguments.client.client()?;
     let documents = plan::read(&arguments.files)?;
-    let plan = ApplyPlan::new(&documents)?;
+    let mut plan = ApplyPlan::new(&documents)?;
     plan.check(&client)?;
+    plan.note_new_parts(&client)?;
     let mut edits = edits::plan(&client, &plan, arguments)?;
     let mut outcomes = Vec::new();
     let mut first_error = None;

@@ -239,7 +239,8 @@ impl WorkflowWorker {
         match desired {
             Ok(desired) => {
                 self.halt_superseded(&desired);
-                self.fallbacks.retain(&desired, &self.running);
+                self.fallbacks
+                    .retain(&self.context, &desired, &self.running);
                 self.stop_undesired(&desired);
                 self.retry_pending().await;
                 self.drain_requested(&desired);
@@ -516,10 +517,10 @@ impl WorkflowWorker {
             }
         };
         match outcome {
-            WorkerTaskOutcome::Started(id, running) => {
+            WorkerTaskOutcome::Started(id, mut running) => {
                 self.busy.remove(&id);
                 self.failed.remove(&id);
-                self.fallbacks.note_start(&id, &running);
+                self.fallbacks.note_start(&id, &mut running);
                 self.reporter.set_running(&id, &running);
                 if let Some(pending) = &running.pending {
                     tracing::error!(

@@ -178,24 +178,30 @@ impl Rerouting {
             group.retain(|candidate| now.count(candidate.entry.seq, candidate.others) > 0);
             let Some(first) = group.first() else { continue };
 
-            // The steps that one update has replaced may be an earlier update's, which no sink has run.
-            let updates = &self.updates[..first.update.map_or(0, |index| index + 1)];
+            // The message may have moved to the pending sinks with one update, and away with another.
             let mut former = None;
             let mut has_lost = HashSet::new();
-            for update in updates {
-                former = update.rehearse(cx, &group).await?;
+            for (index, update) in self
+                .updates
+                .iter()
+                .enumerate()
+                .filter(|_| first.update.is_some())
+            {
+                let Some(then) = update.rehearse(cx, &group).await? else {
+                    continue;
+                };
                 for RerouteCandidate { entry, pending, .. } in &group {
-                    let had = former
-                        .as_ref()
-                        .map_or(0, |it| it.count(entry.seq, *pending));
-                    if now.count(entry.seq, *pending) < had {
+                    if now.count(entry.seq, *pending) < then.count(entry.seq, *pending) {
                         has_lost.insert(entry.seq);
                     }
+                }
+                if first.update == Some(index) {
+                    former = Some((update, then));
                 }
             }
 
             for candidate in &group {
-                let former = updates.last().zip(former.as_ref());
+                let former = former.as_ref().map(|(update, then)| (*update, then));
                 candidate.keep_missed(&mut now, former, has_lost.contains(&candidate.entry.seq));
                 self.report(cx, candidate, &mut now, &mut missed);
             }

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use hermod_model::operations::DivergenceCause;
 use hermod_sdk::{
     Batch, ConnectorError, Message, Operation, RecordOutcome, Sink, SinkRecord, SinkWriteResult,
     TableEvent, TargetRowId, fingerprint,
@@ -149,6 +150,11 @@ impl RowVersionGuard {
                         .progress
                         .outcomes()
                         .record_skipped(&tables.sink, record.seq);
+                    if is_truncate(&record.message) {
+                        let reason =
+                            "a resend has left out a truncate, so rows from before it may remain";
+                        tables.diverge(&record.message, DivergenceCause::Replay, reason);
+                    }
                     versions.clear();
                 }
                 VersionWrite::Before(later) => {
@@ -335,16 +341,26 @@ impl RowVersions {
             return VersionWrite::Alone;
         };
         let versions = self.earlier.get(&row).into_iter().flatten().chain([newest]);
-        let mut seqs: Vec<u64> = versions
-            .map(|version| version.seq)
-            .filter(|it| *it >= seq)
-            .collect();
-        seqs.dedup();
-        match seqs.split_first() {
-            Some((first, _)) if *first > seq => VersionWrite::Replaced,
-            Some((_, later @ [_, ..])) => VersionWrite::Before(later.to_vec()),
-            _ => VersionWrite::Alone,
+        let later: Vec<&RowVersion> = versions.filter(|version| version.seq > seq).collect();
+        if later.is_empty() {
+            return VersionWrite::Alone;
         }
+
+        // A replayed dead letter is not in the index, so the fields are compared here.
+        let fields = fields_of(message);
+        let is_replaced = later.iter().any(|version| {
+            let theirs = self.shapes.get(version.shape as usize);
+            version.shape == WHOLE
+                || theirs
+                    .zip(fields.as_ref())
+                    .is_some_and(|(theirs, own)| theirs.is_superset(own))
+        });
+        if is_replaced {
+            return VersionWrite::Replaced;
+        }
+        let mut seqs: Vec<u64> = later.iter().map(|version| version.seq).collect();
+        seqs.dedup();
+        VersionWrite::Before(seqs)
     }
 }
 

@@ -26,7 +26,7 @@ impl Engine {
     ) -> Result<(), StartError> {
         let state = BacklogState::read(node_log, &plan.id)?;
         let transition = Transition::plan(&state, plan, &self.orders_for(&plan.id));
-        transition.ensure_possible(&plan.id)
+        transition.ensure_possible(&plan.id, &plan.id)
     }
 
     /// Fails if the workflow has data in a remote buffer other than `current`. Without a metadata

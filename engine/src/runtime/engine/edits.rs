@@ -11,7 +11,7 @@ use crate::{
     runtime::{
         pipeline::Workflow,
         takeover::StartError,
-        transition::{BacklogState, EditCircumstances, EditOrders, Transition},
+        transition::{BacklogState, EditCircumstances, EditOrders, Fallback, Transition},
     },
     state::OperatorPlaceholder,
 };
@@ -44,13 +44,16 @@ pub fn give_orders(engine: &Engine, scope: &str, saved: SavedOrders) {
     engine.orders().insert(scope.into(), saved.into());
 }
 
-/// Has the next start of a workflow leave its orders for later, because it runs the version before them.
+/// Has the next start of a workflow leave its orders for later, because it runs an earlier `version`.
 /// If `unhalted` is given, all other sinks get nothing in that run.
-pub fn defer_orders(engine: &Engine, workflow: &str, unhalted: Option<BTreeSet<String>>) {
-    let mut all = engine.orders();
-    let orders = all.entry(workflow.into()).or_default();
-    orders.is_fallback = true;
-    orders.unhalted = unhalted;
+pub fn defer_orders(
+    engine: &Engine,
+    workflow: &str,
+    version: u64,
+    unhalted: Option<BTreeSet<String>>,
+) {
+    engine.orders().entry(workflow.into()).or_default().fallback =
+        Some(Fallback { version, unhalted });
 }
 
 /// Pauses a run's sinks for good if it has started without this backlog update, so that its old
@@ -146,10 +149,6 @@ impl Engine {
     /// Returns the orders for the next start of a scope.
     pub(super) fn orders_for(&self, scope: &str) -> EditOrders {
         let mut orders = self.orders().get(scope).cloned().unwrap_or_default();
-        if orders.is_fallback {
-            orders.backlog_update = 0;
-            orders.sinks.clear();
-        }
         orders
             .droppable
             .clone_from(&self.inner.options.drop_removed_sinks);

@@ -52,7 +52,7 @@ pub(super) struct SinkLag {
 }
 
 impl SinkLag {
-    pub(super) fn age_ms(&self) -> u64 {
+    pub(in crate::runtime) fn age_ms(&self) -> u64 {
         clock::now_ms().saturating_sub(self.since_ms).max(0) as u64
     }
 }

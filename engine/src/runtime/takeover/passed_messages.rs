@@ -4,7 +4,7 @@ use std::{ops::Range, sync::Arc};
 
 use hermod_wal::{Batch, Log};
 
-use super::{StartError, compile, corrupt};
+use super::{StartError, compile, corrupt, graph_versions::GraphHistory};
 use crate::{
     buffer::former_steps::{FormerSteps, ReplacedSteps, RouteAges, StoredGraph},
     delivery::dispatcher::{BacklogUpdate, GraphVersions, Rerouting},
@@ -69,7 +69,9 @@ impl PassedMessages {
         }
     }
 
-    pub(super) fn compile(&self, plan: &ExecutionPlan) -> Rerouting {
+    pub(super) fn compile(&self, plan: &ExecutionPlan, graphs: &GraphHistory) -> Rerouting {
+        // The backlog need not have the steps of the version that runs.
+        let current = graphs.stored_versions();
         let row_sinks = SinkSet::all(plan.sinks.len()).filter(|index| {
             let sink = &plan.sinks[index];
             let terms = sink.factory.terms();
@@ -81,7 +83,7 @@ impl PassedMessages {
             self.former
                 .0
                 .iter()
-                .map(|update| compile_update(update, plan))
+                .map(|update| compile_update(update, plan, &current))
                 .collect(),
             plan.sinks
                 .iter()
@@ -92,8 +94,15 @@ impl PassedMessages {
     }
 }
 
-fn compile_update(update: &ReplacedSteps, plan: &ExecutionPlan) -> BacklogUpdate {
-    let current = routes(&plan.graph);
+fn compile_update(
+    update: &ReplacedSteps,
+    plan: &ExecutionPlan,
+    current: &[(u64, StoredGraph)],
+) -> BacklogUpdate {
+    let current: Vec<_> = current
+        .iter()
+        .map(|(_, StoredGraph(graph))| routes(graph))
+        .collect();
     let all = SinkSet::all(plan.sinks.len());
     let mut changed = SinkSet::default();
     let mut compiled = Vec::new();
@@ -101,7 +110,9 @@ fn compile_update(update: &ReplacedSteps, plan: &ExecutionPlan) -> BacklogUpdate
         let former = routes(graph);
         changed = changed.union(all.filter(|index| {
             let id = &plan.sinks[index].id;
-            former.get(id) != current.get(id)
+            current
+                .iter()
+                .any(|routes| former.get(id) != routes.get(id))
         }));
         let runnable = compile(graph, plan)
             .ok()

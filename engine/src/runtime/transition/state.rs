@@ -6,10 +6,15 @@ use hermod_sdk::Text;
 use hermod_wal::Log;
 
 use crate::{
-    buffer::{orphaned, outcomes::stored_skips},
+    buffer::{
+        former_steps::{FormerSteps, StoredGraph},
+        orphaned,
+        outcomes::stored_skips,
+    },
     dead_letter::ReplayBuffer,
+    graph::routes::routes,
     plan::ExecutionPlan,
-    runtime::takeover::{StartError, graph_versions::GraphHistory},
+    runtime::takeover::{StartError, graph_versions::GraphHistory, read_former_steps},
     storage::{cursor::StoredCursor, epoch, held, keys, parked, sink_renames::SinkRenames},
 };
 
@@ -45,6 +50,8 @@ pub(crate) struct SinkBacklog {
     /// How many a stateful step holds, and the type that it had then.
     pub(crate) held: u64,
     pub(crate) held_by: Option<Text>,
+    /// How many it has passed that a fix may still route to it, because another sink has yet to evaluate them.
+    pub(crate) rerouted: u64,
     /// Whether it runs, and will deliver what waits before it stops.
     pub(crate) keeps_up: bool,
 }
@@ -95,11 +102,49 @@ impl BacklogState {
                 waiting,
                 held: held::by_step(log, scope, &sink),
                 held_by: held::kind(log, scope, &sink),
+                rerouted: 0,
                 keeps_up: false,
             };
             state.sinks.insert(sink, backlog);
         }
+        state.add_rerouted(&read_former_steps(log, scope)?, &skips);
         Ok(state)
+    }
+
+    /// Counts the messages that a fix may route to a sink which has passed them. They would be lost with that sink.
+    fn add_rerouted(&mut self, former: &FormerSteps, skips: &BTreeMap<Text, u64>) {
+        let lagging = self.sinks.values().filter(|backlog| backlog.waiting > 0);
+        let Some(oldest) = lagging
+            .map(|backlog| backlog.oldest)
+            .min()
+            .filter(|_| !former.0.is_empty())
+        else {
+            return;
+        };
+
+        let mut graphs = self.graphs.stored_versions();
+        graphs.extend(former.0.iter().flat_map(|update| update.versions.clone()));
+        let all_routes: Vec<_> = graphs
+            .iter()
+            .map(|(_, StoredGraph(graph))| routes(graph))
+            .collect();
+        for (id, backlog) in &mut self.sinks {
+            let from = skips.get(id).map_or(oldest, |until| oldest.max(*until));
+            let passed = former
+                .0
+                .iter()
+                .filter_map(|update| update.passed.get(id))
+                .flatten();
+            let messages = passed
+                .map(|range| range.end.saturating_sub(from))
+                .max()
+                .unwrap_or(0);
+            let is_changed = all_routes
+                .windows(2)
+                .any(|pair| pair[0].get(id) != pair[1].get(id));
+
+            backlog.rerouted = if is_changed { messages } else { 0 };
+        }
     }
 
     /// Returns whether a version keeps its messages and dead letters on another server.
@@ -119,12 +164,12 @@ impl BacklogState {
 
 impl SinkBacklog {
     pub(crate) fn messages(&self) -> u64 {
-        self.waiting + self.held
+        self.waiting.max(self.rerouted) + self.held
     }
 
     /// Returns whether any message remains once the running version has stopped.
     pub(super) fn is_left_behind(&self) -> bool {
-        self.held > 0 || (self.waiting > 0 && !self.keeps_up)
+        self.held > 0 || self.rerouted > 0 || (self.waiting > 0 && !self.keeps_up)
     }
 
     /// Returns whether a step holds messages that it could no longer emit, because it has another type or

@@ -3,11 +3,7 @@
 use hermod_model::resources::{ActionEffect, BacklogEffect, EditPlan, EditRequest, RemovedSink};
 
 use super::{BacklogFate, BacklogState, SinkRemoval, Transition};
-use crate::{
-    buffer::former_steps::StoredGraph,
-    graph::{stateful_kind, step_moved_before},
-    plan::ExecutionPlan,
-};
+use crate::{graph::stateful_kind, plan::ExecutionPlan};
 
 const STATE_WARNING: &str =
     " A message that a stateful step has already taken gets only the new steps after that one.";
@@ -75,8 +71,7 @@ impl Transition {
             refusal: self
                 .invalid_successor(edit)
                 .or(obstacle)
-                .or_else(|| self.obstacle_to_steps(edit))
-                .or_else(|| bypassed_step(edit)),
+                .or_else(|| self.obstacle_to_steps(edit)),
             effects,
             removed_sinks: removed_sinks.collect(),
             added_sinks: self
@@ -107,6 +102,9 @@ impl Transition {
                 removal.sink,
                 are(removal.messages),
             ));
+        }
+        if self.bypassed.is_some() {
+            return self.bypassed.clone();
         }
         if let Some((id, owner)) = &self.taken_id {
             return Some(format!(
@@ -203,22 +201,6 @@ impl Transition {
     }
 }
 
-/// What a stateful step has taken continues with the new steps after it, so it would miss one that has moved.
-fn bypassed_step(edit: &EditCircumstances<'_>) -> Option<String> {
-    let (_, StoredGraph(running)) = edit.state.graphs.stored_versions().pop()?;
-    let has_backlog = edit.state.sinks.values().any(|sink| sink.waiting > 0);
-    edit.state
-        .sinks
-        .iter()
-        .filter(|(id, step)| edit.state.graphs.has_stateful_step(id) && (step.held > 0 || has_backlog))
-        .find_map(|(id, _)| {
-            let step = step_moved_before(&running, &edit.plan.graph, id)?;
-            Some(format!(
-                "step `{step}` moves in front of `{id}`, whose messages would then miss it; add it there first, and remove the one after `{id}` once they have passed"
-            ))
-        })
-}
-
 fn describe(removal: &SinkRemoval) -> Option<ActionEffect> {
     let backlog = count(removal.messages);
     let sink = &removal.sink;
@@ -240,7 +222,7 @@ fn describe(removal: &SinkRemoval) -> Option<ActionEffect> {
         ))
         .destructive(),
         BacklogFate::HandedTo(successor) => effect(format!(
-            "Sink `{successor}` takes over from `{sink}`, with its backlog of {backlog} and its dead letters."
+            "Sink `{successor}` takes over from `{sink}`, with its backlog of {backlog} and its dead letters. Those have passed the steps of `{sink}`, and a replay runs no others."
         )),
     })
 }

@@ -14,7 +14,7 @@ use super::{
 use crate::{
     graph::is_step_type,
     plan::{ValidationReport, is_empty},
-    validation::connector::check_id,
+    validation::{connector::check_id, keys::IS_REFERENCE},
 };
 
 /// Takes the place of a missing or invalid workflow ID, so that the derived IDs are valid.
@@ -268,7 +268,11 @@ impl ChainBuilder {
                 Some(field) => field.value,
                 None => connector::derived_step_id(role, entry.id()).into(),
             };
-            self.add_node(json!({"id": id, "type": role, "ref_id": entry.id()}), entry);
+            let mut node = json!({"id": id, "type": role, "ref_id": entry.id()});
+            if entry.is_reference() {
+                node[IS_REFERENCE] = true.into();
+            }
+            self.add_node(node, entry);
             stage.push(id);
         }
         self.tails = stage;

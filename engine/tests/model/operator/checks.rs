@@ -50,7 +50,7 @@ pub(super) fn accounted_for(
         let is_skipped =
             |target: usize| record.given_up.get(&target).is_some_and(|until| n < *until);
         let versions = record.versions_of(message);
-        let is_accounted_for = if let [only] = versions[..] {
+        let is_accounted_for = if let ([only], false) = (&versions[..], message.awaits_fix) {
             only.takers(message.region)
                 .all(|target| arrived[target].contains(&n) || is_skipped(target))
         } else {

@@ -17,6 +17,8 @@ pub(super) struct OperatorRecord {
     pub(super) given_up: BTreeMap<usize, usize>,
     /// Whether the saved version relies on a removed sink to catch up.
     pub(super) may_be_refused: bool,
+    /// Whether the running version must not deliver, because a fix is to be applied to its backlog.
+    pub(super) is_halted: bool,
 }
 
 #[derive(Debug)]
@@ -26,6 +28,7 @@ pub(super) struct SentMessage {
     pub(super) is_bad: bool,
     /// The index of the version that has accepted it.
     pub(super) version: usize,
+    pub(super) awaits_fix: bool,
     pub(super) payload: Value,
 }
 
@@ -36,6 +39,7 @@ impl OperatorRecord {
             versions: vec![(first.clone(), false)],
             given_up: BTreeMap::new(),
             may_be_refused: false,
+            is_halted: false,
         }
     }
 
@@ -77,7 +81,9 @@ impl OperatorRecord {
     pub(super) fn versions_of(&self, message: &SentMessage) -> Vec<&Version> {
         let later = self.versions[message.version + 1..].iter();
         let applied = later.filter(|(_, is_applied)| *is_applied || message.is_bad);
-        let all = [&self.versions[message.version]].into_iter().chain(applied);
+        let is_fixed = message.awaits_fix;
+        let own = Some(&self.versions[message.version]).filter(|_| !is_fixed);
+        let all = own.into_iter().chain(applied);
         all.map(|(version, _)| version).collect()
     }
 }

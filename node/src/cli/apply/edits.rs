@@ -46,8 +46,13 @@ pub(super) fn plan<'a>(
             Err(failure) if failure.code == ErrorCode::Invalid => {
                 return Err(failure.with_hint("fix the listed errors; nothing was changed"));
             }
-            // The save plans again, and reports any other failure.
-            Err(_) => continue,
+            // An earlier release has no such route.
+            Err(failure)
+                if matches!(failure.code, ErrorCode::NotFound | ErrorCode::NoSuchObject) =>
+            {
+                continue;
+            }
+            Err(failure) => return Err(failure),
         };
 
         if let Some(refusal) = edit::refusal(workflow.id, &plan) {

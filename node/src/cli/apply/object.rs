@@ -104,6 +104,8 @@ pub(super) struct ApplyObject<'a> {
     pub(super) document: &'a ParsedDocument,
     /// JSON pointer to the object in its file.
     pub(super) pointer: String,
+    /// Whether the server lacked it when it said that it belongs to no other workflow.
+    pub(super) must_be_new: bool,
 }
 
 /// The result of applying one object.
@@ -188,7 +190,7 @@ impl ApplyObject<'_> {
         mut plan: Option<EditPlan>,
         versions: &mut DeferredVersions<'_>,
     ) -> Result<ApplyOutcome, CommandError> {
-        let existing = client.find(&self.path())?;
+        let existing = client.find(&self.path())?.filter(|_| !self.must_be_new);
         let desired = self.desired_document(existing.as_ref(), arguments.keep_secrets);
         let (effect, changes) = match &existing {
             None => (ApplyEffect::Created, Vec::new()),
@@ -272,6 +274,7 @@ impl ApplyObject<'_> {
                 // Do not overwrite changes saved since the comparison.
                 request
                     .if_match(existing.etag)
+                    .header_if("x-defer-validation", Some("true".to_owned()))
                     .header_if(DEFER_HEADER, versions.defer(client, self))
             }
         };

@@ -56,7 +56,16 @@ pub(in crate::cli) fn refusal(workflow: &str, plan: &EditPlan) -> Option<Command
         .removed_sinks
         .iter()
         .find(|sink| !plan.concerns(&sink.id));
-    let hint = match (removed, plan.added_sinks.first()) {
+    let hint = match (
+        removed,
+        plan.added_sinks.first().map(|only| {
+            if plan.added_sinks.len() > 1 {
+                "NEW"
+            } else {
+                only
+            }
+        }),
+    ) {
         (None, _) => "nothing was changed".to_owned(),
         (Some(removed), None) => format!(
             "nothing was changed; to discard them, add `--discard-backlog {}`",

@@ -130,6 +130,10 @@ fn i16_inline_sink_belongs_to_its_workflow_and_is_shared_by_reference() {
     fixture.write("news.json", &workflow("news", &json!([{"ref": "out"}])));
     fixture.ok(&["workflow", "create", "-f", "news.json"]);
 
+    fixture.write("news.json", &workflow("news", &null("news")));
+    fixture.fails(2, &["apply", "-f", "news.json"]);
+    fixture.ok(&["apply", "-f", "payroll.json"]);
+
     // Both exports can be applied to another server.
     let other = ClientFixture::signed_in();
     for id in ["payroll", "news"] {

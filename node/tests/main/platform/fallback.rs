@@ -50,6 +50,7 @@ fn i16_running_version_goes_on_until_its_successor_can_start() {
         .as_object_mut()
         .unwrap()
         .shift_remove("legacy");
+    document["sinks"]["all"]["batch"] = json!({"messages": 7});
     write(directory, "workflows/w.json", &document);
     platform.node.signal(Signal::HUP);
     let is_fallback = |status: &Value| {

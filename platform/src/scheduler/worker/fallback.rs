@@ -6,15 +6,14 @@ use std::{
 };
 
 use hermod_api::platform::WorkflowState;
-use hermod_engine::WorkflowRunState;
 use hermod_model::resources::{EditRequest, PendingVersion};
 use hermod_storage::{
-    ObjectKind, Revision,
+    ObjectKey, ObjectKind, ObjectPrecondition, Revision, StoreTransaction,
     internal::{backlog_update, snapshot_connectors, version_connectors},
     registry::ConnectorReferences,
 };
-use serde::Deserialize;
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::{
@@ -63,6 +62,12 @@ struct LastRun {
     interrupted: bool,
 }
 
+#[derive(Serialize, Deserialize)]
+struct RunningCopy {
+    version: u64,
+    bundle: String,
+}
+
 impl Fallback {
     fn to(former: StartedVersion) -> Self {
         Self {
@@ -85,21 +90,29 @@ impl Fallbacks {
     /// Forgets the workflows that are stopped or elsewhere, and those whose latest version is running.
     pub(super) fn retain(
         &mut self,
+        context: &Arc<PlatformContext>,
         desired: &HashMap<String, DesiredWorkflow>,
         running: &HashMap<String, OwnedWorkflow>,
     ) {
-        self.0.retain(|id, _| {
-            let has_succeeded = running.get(id).is_some_and(|run| {
-                run.pending.is_none() && run.workflow.state() == WorkflowRunState::Running
+        self.0.retain(|id, _| desired.contains_key(id));
+        let has_succeeded = |id: &String| running.get(id).is_some_and(OwnedWorkflow::has_succeeded);
+        for (id, _) in self.0.extract_if(|id, _| has_succeeded(id)) {
+            let own = context.clone();
+            context.tasks.spawn("fallback cleanup", async move {
+                store_copy(&own, &id, None).await;
             });
-            desired.contains_key(id) && !has_succeeded
-        });
+        }
     }
 
-    pub(super) fn note_start(&mut self, id: &str, running: &OwnedWorkflow) {
+    pub(super) fn note_start(&mut self, id: &str, running: &mut OwnedWorkflow) {
+        let Some(former) = running.former.take() else {
+            return;
+        };
+        let fallback = self
+            .0
+            .entry(id.to_owned())
+            .or_insert_with(|| Fallback::to(former));
         if running.pending.is_some() {
-            let entry = self.0.entry(id.to_owned());
-            let fallback = entry.or_insert_with(|| Fallback::to(running.started.clone()));
             fallback.attempts += 1;
             fallback.retry_at = Instant::now() + restart_delay(fallback.attempts);
         }
@@ -107,6 +120,9 @@ impl Fallbacks {
 
     /// Notes that a run has failed, and returns whether its predecessor takes over.
     pub(super) fn note_failure(&mut self, id: &str, running: &OwnedWorkflow, error: &str) -> bool {
+        if running.has_succeeded() {
+            self.0.remove(id);
+        }
         let Some(fallback) = self.0.get_mut(id).filter(|_| running.pending.is_none()) else {
             return false;
         };
@@ -150,15 +166,14 @@ impl Fallbacks {
     }
 }
 
-/// Returns the earlier version that was running on another node, or before this one restarted. Its
-/// sources and sinks must be as they were, or its steps would feed a target that they never had.
+/// Returns the earlier version that was running on another node, or before this one restarted.
 pub(super) async fn stored_former(
     context: &PlatformContext,
     id: &str,
     desired: &DesiredWorkflow,
 ) -> Option<StartedVersion> {
     let registry = context.registry();
-    let status = registry.latest(ObjectKind::Status, id).await.ok()??;
+    let status = registry.find(ObjectKind::Status, id).await.ok()??;
     let last: LastRun = serde_json::from_str(&Value::Object(status.document).to_string()).ok()?;
     let was_running =
         last.interrupted || matches!(last.state, WorkflowState::Probing | WorkflowState::Running);
@@ -166,21 +181,71 @@ pub(super) async fn stored_former(
         return None;
     }
 
-    let document = registry.version(id, last.version).await.ok()?.document;
-    let then = version_connectors(registry, id, last.version)
+    let copy = registry
+        .find(ObjectKind::Checkpoint, &copy_key(id).id)
         .await
-        .ok()??;
-    if then != snapshot_connectors(registry, &document, &[]).await.ok()? {
-        return None;
-    }
+        .ok()?;
+    let copy =
+        copy.and_then(|copy| serde_json::from_value::<RunningCopy>(copy.document.into()).ok());
+    let bundle = match copy.filter(|copy| copy.version == last.version) {
+        Some(copy) => copy.bundle,
+        None => recorded_bundle(context, id, last.version)
+            .await?
+            .to_string(),
+    };
     Some(StartedVersion {
         revision: WorkflowRevision {
             revision: Revision(last.revision),
             version: last.version,
             kind: RunKind::Regular,
         },
-        bundle: registry.bundle_of(&document).await.ok()?.to_string().into(),
+        bundle: bundle.into(),
     })
+}
+
+/// Returns a version's bundle if its sources and sinks are as they were. Otherwise its steps would feed a
+/// target that they never had.
+async fn recorded_bundle(context: &PlatformContext, id: &str, version: u64) -> Option<Value> {
+    let registry = context.registry();
+    let document = registry.version(id, version).await.ok()?.document;
+    let then = version_connectors(registry, id, version).await.ok()??;
+    let now = snapshot_connectors(registry, &document, &[]).await.ok()?;
+    registry
+        .bundle_of(&document)
+        .await
+        .ok()
+        .filter(|_| then == now)
+}
+
+/// Stores the version that runs in the place of the latest for the next owner, or removes it.
+pub(super) async fn store_copy(
+    context: &PlatformContext,
+    id: &str,
+    former: Option<&StartedVersion>,
+) {
+    let key = copy_key(id);
+    let transaction = match former {
+        Some(former) => {
+            let copy = RunningCopy {
+                version: former.revision.version,
+                bundle: former.bundle.to_string(),
+            };
+            StoreTransaction::new().put(key, ObjectPrecondition::Any, json!(copy).to_string())
+        }
+        None if matches!(context.registry().find(key.kind, &key.id).await, Ok(None)) => return,
+        None => StoreTransaction::new().delete(key, ObjectPrecondition::Any),
+    };
+    if let Err(error) = context.registry().commit(transaction).await {
+        tracing::warn!(workflow = id, %error, "cannot update the copy of the running version");
+    }
+}
+
+/// As a checkpoint, the copy is deleted with its workflow. No source ID contains a `/`.
+fn copy_key(workflow: &str) -> ObjectKey {
+    ObjectKey::new(
+        ObjectKind::Checkpoint,
+        format!("{workflow}/running/version"),
+    )
 }
 
 /// Returns the only sinks that a former version may deliver to, if a user has since asked for other steps

@@ -65,6 +65,30 @@ impl WorkflowStarter {
         former: Option<StartedVersion>,
         failure: Option<String>,
     ) -> WorkerTaskOutcome {
+        let former = match former {
+            Some(former) => Some(former),
+            None => fallback::stored_former(&self.context, &id, &desired).await,
+        };
+        let mut outcome = self
+            .start_either(id, desired, former.clone(), failure)
+            .await;
+
+        if let WorkerTaskOutcome::Started(id, running) = &mut outcome {
+            if running.pending.is_some() || former.is_none() {
+                fallback::store_copy(&self.context, id, former.as_ref()).await;
+            }
+            running.former = former;
+        }
+        outcome
+    }
+
+    async fn start_either(
+        &self,
+        id: String,
+        desired: DesiredWorkflow,
+        former: Option<StartedVersion>,
+        failure: Option<String>,
+    ) -> WorkerTaskOutcome {
         let checked = match failure {
             Some(reason) => Err(reason),
             None => {
@@ -79,10 +103,6 @@ impl WorkflowStarter {
             },
         };
 
-        let former = match former {
-            Some(former) => Some(former),
-            None => fallback::stored_former(&self.context, &id, &desired).await,
-        };
         let Some(former) = former else {
             return WorkerTaskOutcome::NotStarted(id, Box::new(desired), reason);
         };
@@ -263,10 +283,9 @@ impl WorkflowStarter {
         let epoch = acquired.grant.epoch;
         let checkpoint = self.checkpoint(id, &plan.source.id, epoch).await?;
         source_resources::record(context, &plan, &encrypted, checkpoint.generation).await?;
-        let unreadable = |reason: String| {
-            let source = &plan.source.id;
-            format!("cannot read the position of source `{source}`: {reason}")
-        };
+        let source = &plan.source.id;
+        let unreadable =
+            |reason| format!("cannot read the position of source `{source}`: {reason}");
         let operator_state = checkpoint.operator_state().map_err(unreadable)?;
         let tables = stored_tables::load(context, id).await;
         let tables = tables.map_err(|reason| format!("cannot read its table status: {reason}"))?;
@@ -290,6 +309,7 @@ impl WorkflowStarter {
         };
         self.give_orders(&plan, desired, fallback.as_ref()).await;
         let workflow = self.start_engine(id, plan, ownership, desired).await?;
+        let first_seq = workflow.status().next;
         hermod_engine::internal::set_run_version(&workflow, started.revision.version);
         self.warn_of_unknown_keys(id, &unknown_keys);
         self.watch(&workflow, acquired, group_lease);
@@ -305,13 +325,14 @@ impl WorkflowStarter {
         super::omissions::report(context, &self.reporter, &workflow, &bundle);
         // This queries the store, so it comes after the task that aborts the workflow on lease loss
         // (I5).
-        let mut start_record = self.start_event(id, desired, acquired).await;
-        start_record.version = started.revision.version;
+        let start_record = self.start_event(id, desired, &started, acquired).await;
         context.history.record_start(start_record, &workflow);
         let mut running = OwnedWorkflow {
             workflow,
             desired: desired.clone(),
             started,
+            first_seq,
+            former: None,
             pending: fallback.map(|fallback| fallback.pending),
             epoch,
             lost: acquired.lost.clone(),
@@ -356,7 +377,7 @@ impl WorkflowStarter {
             let sinks = plan.sinks.iter().map(|sink| sink.id.to_string()).collect();
             let unhalted =
                 fallback::unhalted_sinks(context, &plan.id, desired, former, sinks).await;
-            defer_orders(&context.engine, &plan.id, unhalted);
+            defer_orders(&context.engine, &plan.id, former.revision.version, unhalted);
         }
     }
 
@@ -475,6 +496,7 @@ impl WorkflowStarter {
         &self,
         id: &str,
         desired: &DesiredWorkflow,
+        started: &StartedVersion,
         acquired: &AcquiredLease,
     ) -> WorkflowStartRecord {
         let context = &self.context;
@@ -488,7 +510,7 @@ impl WorkflowStarter {
         WorkflowStartRecord {
             workflow: id.to_owned(),
             at_ms: context.store().now_ms(),
-            version: desired.revision.version,
+            version: started.revision.version,
             from,
         }
     }

@@ -3,7 +3,9 @@
 use std::{collections::HashMap, time::Duration};
 
 use hermod_api::platform::extended::ExtendedWorkflowStatus;
-use hermod_engine::{AcknowledgmentLevel, DrainOutcome, Workflow, WorkflowOutcome};
+use hermod_engine::{
+    AcknowledgmentLevel, DrainOutcome, Workflow, WorkflowOutcome, WorkflowRunState,
+};
 use hermod_model::resources::PendingVersion;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -24,6 +26,10 @@ pub(super) struct OwnedWorkflow {
     /// The version that runs, and the latest one if that could not start.
     pub(super) started: StartedVersion,
     pub(super) pending: Option<PendingVersion>,
+    /// The version to fall back to, until the worker has noted it.
+    pub(super) former: Option<StartedVersion>,
+    /// Where its buffer ended when it started.
+    pub(super) first_seq: u64,
     pub(super) epoch: u64,
     pub(super) lost: CancellationToken,
     /// Whether it has stopped ingesting, and ends once everything is delivered.
@@ -31,6 +37,14 @@ pub(super) struct OwnedWorkflow {
 }
 
 impl OwnedWorkflow {
+    /// Returns whether the latest version has been running or has accepted a message. An earlier one must not
+    /// take over from then on, because its sinks would get what was meant for others.
+    pub(super) fn has_succeeded(&self) -> bool {
+        self.pending.is_none()
+            && (self.workflow.state() == WorkflowRunState::Running
+                || self.workflow.status().next > self.first_seq)
+    }
+
     /// Stops ingesting. The workflow ends once everything is delivered.
     pub(super) fn drain(&mut self, context: &PlatformContext) {
         if std::mem::replace(&mut self.is_draining, true) {

@@ -21,6 +21,9 @@ use crate::{
     storage::log::LogError,
 };
 
+/// A sink whose oldest message is younger than this delivers its backlog while the workflow stops.
+const KEEPS_UP_MS: u64 = 2_500;
+
 impl Workflow {
     /// Returns the keys that are left of the backlog, once the workflow accepts no more messages. No
     /// release promises this.
@@ -81,7 +84,10 @@ impl Workflow {
                     && !self.shared.flows[index].is_paused()
                     && !self.progress().is_blocked()
                     && self.progress().parked_records(index) == 0
-                    && self.shared.sink_lag(index).is_none();
+                    && self
+                        .shared
+                        .sink_lag(index)
+                        .is_none_or(|lag| lag.age_ms() < KEEPS_UP_MS);
             }
         }
     }
