@@ -22,7 +22,7 @@ use hermod_sdk::Message;
 use hermod_testkit::is_long_run;
 use hermod_wal::Log;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -242,8 +242,13 @@ impl OperatorModel {
         let mut letters = open_letters(&node.workflow);
         letters.retain(|letter| {
             let mut sinks = self.running.sinks.iter();
+            // The plan has said that a sink inherits the dead letters of a removed one with its ID.
+            let payload: Value = serde_json::from_slice(&letter.message.payload.bytes()).unwrap();
+            let is_own = |target: usize| payload.get("target").is_none_or(|mark| *mark == target);
             letter.kind != "overtaken"
-                && sinks.any(|sink| letter.sinks.iter().any(|id| **id == sink.id))
+                && sinks.any(|sink| {
+                    letter.sinks.iter().any(|id| **id == sink.id) && is_own(sink.target)
+                })
         });
         let seqs: Vec<u64> = letters.iter().map(|letter| letter.seq).collect();
         node.workflow.replay(&seqs).await.unwrap();

@@ -181,6 +181,7 @@ impl Rerouting {
             // The message may have moved to the pending sinks with one update, and away with another.
             let mut former = None;
             let mut has_lost = HashSet::new();
+            let mut doubted = BTreeMap::<u64, SinkSet>::new();
             for (index, update) in self
                 .updates
                 .iter()
@@ -190,7 +191,20 @@ impl Rerouting {
                 let Some(then) = update.rehearse(cx, &group).await? else {
                     continue;
                 };
-                for RerouteCandidate { entry, pending, .. } in &group {
+                for RerouteCandidate {
+                    entry,
+                    pending,
+                    others,
+                    ..
+                } in &group
+                {
+                    // A sink that had parked the message may have dropped it under these later steps.
+                    if first.update < Some(index) {
+                        let sinks = doubted.entry(entry.seq).or_default();
+                        *sinks = sinks.union(
+                            others.filter(|sink| then.count(entry.seq, SinkSet::of(sink)) == 0),
+                        );
+                    }
                     if now.count(entry.seq, *pending) < then.count(entry.seq, *pending) {
                         has_lost.insert(entry.seq);
                     }
@@ -202,7 +216,11 @@ impl Rerouting {
 
             for candidate in &group {
                 let former = former.as_ref().map(|(update, then)| (*update, then));
-                candidate.keep_missed(&mut now, former, has_lost.contains(&candidate.entry.seq));
+                let seq = candidate.entry.seq;
+                let lost = has_lost
+                    .contains(&seq)
+                    .then(|| doubted.get(&seq).copied().unwrap_or_default());
+                candidate.keep_missed(&mut now, former, lost);
                 self.report(cx, candidate, &mut now, &mut missed);
             }
         }
@@ -308,13 +326,13 @@ impl BacklogUpdate {
 }
 
 impl RerouteCandidate {
-    /// Removes from `now` what the other sinks have received, or were never meant to. `has_lost` says
-    /// whether the pending sinks get less of the message than they once would have.
+    /// Removes from `now` what the other sinks have received, or were never meant to. If the pending
+    /// sinks get less of the message than they once would have, `lost` has the others that may not have received it.
     fn keep_missed(
         &self,
         now: &mut Rehearsal,
         former: Option<(&BacklogUpdate, &Rehearsal)>,
-        has_lost: bool,
+        lost: Option<SinkSet>,
     ) {
         let seq = self.entry.seq;
         let kept = now.count(seq, self.pending);
@@ -326,11 +344,12 @@ impl RerouteCandidate {
             return;
         };
 
+        let has_lost = lost.is_some();
         let mut moved = former.payloads(seq, self.pending);
         for payload in now.payloads(seq, self.pending) {
             moved.remove(&payload);
         }
-        for sink in self.others.iter() {
+        for sink in self.others.without(lost.unwrap_or_default()).iter() {
             let only = SinkSet::of(sink);
             let had = former.count(seq, only);
             // A new sink starts at the end, so it gets only what would be lost otherwise.

@@ -209,7 +209,7 @@ fn describe(removal: &SinkRemoval) -> Option<ActionEffect> {
         ..ActionEffect::of_workflow(message)
     };
 
-    Some(match &removal.fate {
+    let mut described = match &removal.fate {
         BacklogFate::Stranded => return None,
         BacklogFate::Delivered if removal.messages == 0 => {
             effect(format!("`{sink}` is removed. No message waits for it."))
@@ -224,7 +224,13 @@ fn describe(removal: &SinkRemoval) -> Option<ActionEffect> {
         BacklogFate::HandedTo(successor) => effect(format!(
             "Sink `{successor}` takes over from `{sink}`, with its backlog of {backlog} and its dead letters. Those have passed the steps of `{sink}`, and a replay runs no others."
         )),
-    })
+    };
+    if !matches!(removal.fate, BacklogFate::HandedTo(_)) {
+        described
+            .message
+            .push_str(" Its dead letters stay, and a later sink with this ID inherits them.");
+    }
+    Some(described)
 }
 
 fn count(messages: u64) -> String {
