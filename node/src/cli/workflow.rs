@@ -95,7 +95,7 @@ enum WorkflowCommand {
     },
     /// Start a workflow
     Start(WorkflowIdArg),
-    /// Stop a workflow; what it has not delivered within five seconds waits for its next start
+    /// Stop a workflow; what it has not delivered within a few seconds waits for its next start
     Stop {
         #[command(flatten)]
         named: WorkflowIdArg,

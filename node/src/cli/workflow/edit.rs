@@ -5,8 +5,7 @@ use hermod_api::ErrorCode;
 use hermod_host::{client::ApiRequestBuilder, console::output, error::CommandError};
 use hermod_model::resources::EditPlan;
 
-const UNCHECKED: &str =
-    "The version was not checked against the backlog, because its node did not answer.";
+const UNCHECKED: &str = "The version could not be checked against the backlog.";
 
 #[derive(Args)]
 pub(in crate::cli) struct SinkOrderArgs {

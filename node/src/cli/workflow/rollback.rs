@@ -74,8 +74,12 @@ impl WorkflowRollbackArgs {
             .query_if("apply_to_backlog", self.apply_to_backlog.then_some("true"))
             .query("with_refusal", true)
             .send();
-        // An earlier release refuses those parameters.
-        let response = explained.or_else(|_| client.get(&path));
+        // An earlier release refuses those parameters. A preview without the orders would be untrue.
+        let has_orders = self.orders.sinks().next().is_some();
+        let response = match explained {
+            Err(_) if !has_orders => client.get(&path),
+            response => response,
+        };
         let preview = response
             .as_ref()
             .ok()

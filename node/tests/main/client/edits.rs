@@ -120,7 +120,11 @@ fn i16_inline_sink_belongs_to_its_workflow_and_is_shared_by_reference() {
     fixture.ok(&["apply", "-f", "payroll.json"]);
     fixture.write("news.json", &workflow("news", &null("news")));
     for command in [&["apply"][..], &["workflow", "create"]] {
-        fixture.run(&[command, &["-f", "news.json"]].concat());
+        let refused = fixture.fails(2, &[command, &["-f", "news.json"]].concat());
+        assert!(
+            refused.contains("belongs to workflow `payroll`"),
+            "{refused}"
+        );
         assert_eq!(
             fixture.json(&["sink", "show", "out"])["description"],
             "payroll"

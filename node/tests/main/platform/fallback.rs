@@ -56,7 +56,12 @@ fn i16_running_version_goes_on_until_its_successor_can_start() {
     let is_fallback = |status: &Value| {
         status["version"] == 1 && status["source"]["pending_version"]["version"] == 2
     };
-    wait_for_status(&platform, is_fallback);
+    let status = wait_for_status(&platform, is_fallback);
+    let warning = status["source"]["report"]["warning"].as_str().unwrap();
+    assert!(
+        warning.contains("Version 2 cannot start") && warning.contains("legacy"),
+        "{warning}"
+    );
     assert_eq!(post(platform.node.address, "in", b"2"), 200);
     let degraded = platform
         .call("GET", "/api/workflows?health=attention", &Value::Null)
