@@ -6,5 +6,6 @@ pub(crate) mod catalog;
 pub(crate) mod compatibility;
 pub(crate) mod paths;
 pub(crate) mod probe;
+pub(crate) mod running_version;
 pub(crate) mod saved_workflows;
 pub(crate) mod trace;

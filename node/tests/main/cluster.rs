@@ -10,6 +10,7 @@ mod dead_letters;
 mod defaults;
 mod deletion;
 mod erasure;
+mod fallback;
 mod handover;
 mod handshakes;
 mod held_messages;

@@ -42,6 +42,9 @@ pub(crate) const PARKED_INPUTS: u32 = 11;
 /// First level that discards or hands over the backlog of a removed sink.
 pub(crate) const SINK_ORDERS: u32 = 11;
 
+/// First level at which a group's leader keeps a workflow until it has left the cluster buffer.
+pub(crate) const LEADER_MOVES_OUT: u32 = 11;
+
 /// First level that delivers parked messages.
 pub(crate) const PARKING: u32 = 10;
 

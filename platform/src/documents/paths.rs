@@ -25,6 +25,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
+use super::running_version;
 use claims::ProposedChange;
 use index::EndpointIndex;
 
@@ -215,7 +216,9 @@ impl EndpointDirectory {
             if workflow.awaits_delivery {
                 routes.awaiting_delivery.insert(id.clone());
             }
-            for (key, endpoint) in workflow.endpoints(|key| index.connector(key)) {
+            // The latest version comes last, so its sink is the one that opens a queue.
+            let latest = workflow.endpoints(|key| index.connector(key));
+            for (key, endpoint) in index.fallback_endpoints(id).chain(latest) {
                 if let WorkflowEndpoint::Queue(name) = endpoint {
                     routes
                         .queue_sinks
@@ -275,7 +278,7 @@ impl EndpointDirectory {
                         matches!(
                             key.kind,
                             ObjectKind::Workflow | ObjectKind::Source | ObjectKind::Sink
-                        )
+                        ) || key.id.starts_with(running_version::PREFIX)
                     }
                     StoreEvent::Lease { .. } => false,
                     StoreEvent::Lagged => true,

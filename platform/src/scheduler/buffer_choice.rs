@@ -15,7 +15,10 @@ use crate::{
         placement::{self, PlacementRecord, RequestedBuffer},
     },
     context::{NodeMode, PlatformContext},
-    documents::{catalog, compatibility::CLUSTER_BUFFER},
+    documents::{
+        catalog,
+        compatibility::{CLUSTER_BUFFER, LEADER_MOVES_OUT},
+    },
 };
 
 /// The facts about a workflow that determine its buffer.
@@ -87,6 +90,7 @@ pub(super) struct BufferChooser {
     /// Whether new workflows can get the cluster buffer; `None` until a new member has reported
     /// whether it supports it.
     is_default: Option<bool>,
+    leader_moves_out: bool,
 }
 
 impl BufferChooser {
@@ -102,7 +106,14 @@ impl BufferChooser {
         Ok(Self {
             placed: placement::records(context.registry()).await?,
             is_default: (is_known || !context.metadata.has_raft_store()).then_some(is_default),
+            leader_moves_out: compatibility.all_support(LEADER_MOVES_OUT),
         })
+    }
+
+    /// Returns whether a workflow stays with its group's leader although it asks for another buffer. Only
+    /// there can the running version go on if the cluster buffer is not empty (I16).
+    pub(super) fn is_yet_to_leave(&self, workflow: &str) -> bool {
+        self.leader_moves_out && self.placed.contains_key(workflow)
     }
 
     /// Returns whether a workflow should run on the cluster buffer, or `None` if it must not start

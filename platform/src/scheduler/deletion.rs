@@ -12,7 +12,7 @@ use crate::{
     cluster::{disk_reports::ReportedDisk, tombstones},
     cluster_buffer::placement,
     context::{PlatformContext, workflow_lease_name},
-    documents::compatibility::TOMBSTONES,
+    documents::{compatibility::TOMBSTONES, running_version},
 };
 
 /// Returns the changes from which all nodes learn to remove the data of a stopped workflow.
@@ -50,6 +50,7 @@ pub(crate) async fn prepare(
 
     Ok(changes
         .and(remote_buffers::prepare_deletion(context, workflow, discard).await?)
+        .delete(running_version::key(workflow), ObjectPrecondition::Any)
         // I5: the tombstone must cover the workflow's last run.
         .guard(lease_name, lease.epoch)
         .put(

@@ -83,8 +83,11 @@ impl ProposedChange {
             });
             let is_starting = workflow.is_active
                 && previous.is_none_or(|stored_workflow| !stored_workflow.is_active);
+            let owner = (id, workflow.is_active);
+            for (_, endpoint) in index.fallback_endpoints(id) {
+                owners.entry(endpoint).or_default().push(owner);
+            }
             for (key, endpoint) in workflow.endpoints(part) {
-                let owner = (id, workflow.is_active);
                 owners.entry(endpoint).or_default().push(owner);
                 let is_new = previous_endpoints
                     .iter()

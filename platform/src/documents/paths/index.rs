@@ -5,15 +5,18 @@ use std::{
     fmt,
 };
 
-use hermod_model::document::WorkflowRef;
+use hermod_model::document::{BundleRef, WorkflowRef};
 use hermod_sdk::PushProtocol;
 use hermod_storage::{
-    ObjectKey, ObjectKind, Revision,
+    ObjectKey, ObjectKind, ReadConsistency, Revision, StoreObject,
     registry::{self, ConnectorReferences, MetadataRegistry, RegistryEntity},
 };
 use serde_json::{Map, Value};
 
-use crate::documents::catalog;
+use crate::documents::{
+    catalog,
+    running_version::{self, RunningVersion},
+};
 
 /// An external endpoint of a workflow. At most one workflow holds it at a time.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -121,11 +124,22 @@ pub(super) struct EndpointIndex {
     revisions: HashMap<ObjectKey, Revision>,
     connectors: HashMap<ObjectKey, IndexedConnector>,
     pub(super) workflows: HashMap<String, IndexedWorkflow>,
+    /// The endpoints of the versions that run because their successors cannot start, by workflow.
+    fallbacks: HashMap<String, Vec<(ObjectKey, WorkflowEndpoint)>>,
 }
 
 impl EndpointIndex {
     pub(super) fn connector(&self, key: &ObjectKey) -> Option<&IndexedConnector> {
         self.connectors.get(key)
+    }
+
+    /// Returns the endpoints that an earlier version of a workflow still serves (I16).
+    pub(super) fn fallback_endpoints(
+        &self,
+        workflow: &str,
+    ) -> impl Iterator<Item = (&ObjectKey, &WorkflowEndpoint)> {
+        let endpoints = self.fallbacks.get(workflow).into_iter().flatten();
+        endpoints.map(|(key, endpoint)| (key, endpoint))
     }
 
     /// Returns whether a workflow acknowledges messages once a file or cluster buffer has them.
@@ -169,6 +183,17 @@ impl EndpointIndex {
                 self.connectors.remove(&key);
             }
         }
+
+        let prefix = running_version::PREFIX;
+        self.fallbacks = registry
+            .list_by_prefix(ObjectKind::Setting, prefix, ReadConsistency::Local)
+            .await?
+            .iter()
+            .filter_map(|copy| {
+                let workflow = copy.key.id.strip_prefix(prefix)?;
+                Some((workflow.to_owned(), endpoints_of_copy(copy)?))
+            })
+            .collect();
         Ok(())
     }
 
@@ -181,4 +206,21 @@ impl EndpointIndex {
             self.connectors.insert(key.clone(), connector);
         }
     }
+}
+
+fn endpoints_of_copy(copy: &StoreObject) -> Option<Vec<(ObjectKey, WorkflowEndpoint)>> {
+    let running: RunningVersion = serde_json::from_slice(&copy.document).ok()?;
+    let bundle: Value = serde_json::from_str(&running.bundle).ok()?;
+    let sources = BundleRef::from(&bundle)
+        .sources()
+        .map(|part| (ObjectKind::Source, part));
+    let sinks = BundleRef::from(&bundle)
+        .sinks()
+        .map(|part| (ObjectKind::Sink, part));
+
+    let endpoints = sources.chain(sinks).filter_map(|(kind, part)| {
+        let endpoint = IndexedConnector::from_document(kind, part.members()?).endpoint?;
+        Some((ObjectKey::new(kind, part.id()?), endpoint))
+    });
+    Some(endpoints.collect())
 }

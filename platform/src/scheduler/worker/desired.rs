@@ -369,6 +369,7 @@ impl DesiredStateReader {
             // The worker that would otherwise run it reports the problem.
             (problem, is_replicated) = (Some(reason.to_owned()), false);
         }
+        is_replicated |= has_raft_store && problem.is_none() && view.buffers.is_yet_to_leave(id);
         let buffer = &self.context.cluster_buffer;
         let group = is_replicated.then(|| {
             buffer.require_group(id);

@@ -6,13 +6,17 @@ use std::{
 };
 
 use hermod_api::platform::WorkflowState;
-use hermod_model::resources::{EditRequest, PendingVersion};
+use hermod_model::{
+    document::BundleRef,
+    operations::MigrationTarget,
+    resources::{EditRequest, PendingVersion},
+};
 use hermod_storage::{
-    ObjectKey, ObjectKind, ObjectPrecondition, Revision, StoreTransaction,
+    ObjectKind, ObjectPrecondition, Revision, StoreTransaction,
     internal::{backlog_update, snapshot_connectors, version_connectors},
     registry::ConnectorReferences,
 };
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -21,7 +25,9 @@ use super::{
     state::OwnedWorkflow,
 };
 use crate::{
+    cluster_buffer::placement::RequestedBuffer,
     context::PlatformContext,
+    documents::running_version::{self, RunningVersion},
     scheduler::{edits::plan_local, plans::build_plan},
 };
 
@@ -60,12 +66,6 @@ struct LastRun {
     /// Whether it has stopped only so that the next run can start.
     #[serde(default)]
     interrupted: bool,
-}
-
-#[derive(Serialize, Deserialize)]
-struct RunningCopy {
-    version: u64,
-    bundle: String,
 }
 
 impl Fallback {
@@ -181,12 +181,10 @@ pub(super) async fn stored_former(
         return None;
     }
 
-    let copy = registry
-        .find(ObjectKind::Checkpoint, &copy_key(id).id)
-        .await
-        .ok()?;
+    let key = running_version::key(id);
+    let copy = registry.find(key.kind, &key.id).await.ok()?;
     let copy =
-        copy.and_then(|copy| serde_json::from_value::<RunningCopy>(copy.document.into()).ok());
+        copy.and_then(|copy| serde_json::from_value::<RunningVersion>(copy.document.into()).ok());
     let bundle = match copy.filter(|copy| copy.version == last.version) {
         Some(copy) => copy.bundle,
         None => recorded_bundle(context, id, last.version)
@@ -217,16 +215,16 @@ async fn recorded_bundle(context: &PlatformContext, id: &str, version: u64) -> O
         .filter(|_| then == now)
 }
 
-/// Stores the version that runs in the place of the latest for the next owner, or removes it.
+/// Stores the version that runs in the place of the latest for the other nodes, or removes it.
 pub(super) async fn store_copy(
     context: &PlatformContext,
     id: &str,
     former: Option<&StartedVersion>,
 ) {
-    let key = copy_key(id);
+    let key = running_version::key(id);
     let transaction = match former {
         Some(former) => {
-            let copy = RunningCopy {
+            let copy = RunningVersion {
                 version: former.revision.version,
                 bundle: former.bundle.to_string(),
             };
@@ -240,12 +238,16 @@ pub(super) async fn store_copy(
     }
 }
 
-/// As a checkpoint, the copy is deleted with its workflow. No source ID contains a `/`.
-fn copy_key(workflow: &str) -> ObjectKey {
-    ObjectKey::new(
-        ObjectKind::Checkpoint,
-        format!("{workflow}/running/version"),
-    )
+/// Points a former version at the buffer that has the workflow's data, which its successor may have moved.
+pub(super) fn follow_move(bundle: &mut Value, is_in_cluster_buffer: bool) {
+    let Some(workflow) = BundleRef::workflow_mut(bundle) else {
+        return;
+    };
+    match (RequestedBuffer::of(workflow), is_in_cluster_buffer) {
+        (RequestedBuffer::Other, true) => MigrationTarget::Cluster.write_to(workflow),
+        (RequestedBuffer::Cluster, false) => MigrationTarget::File.write_to(workflow),
+        _ => {}
+    }
 }
 
 /// Returns the only sinks that a former version may deliver to, if a user has since asked for other steps

@@ -130,7 +130,7 @@ impl WorkflowStarter {
             entered => entered.flatten(),
         };
         let permit = self.limiter.lease().await;
-        match self.move_data(&id, &desired).await {
+        match self.move_data(&id, &desired, fallback.is_some()).await {
             Ok(()) => {}
             Err(BufferMoveError::Pending) => {
                 drop(permit);
@@ -198,8 +198,13 @@ impl WorkflowStarter {
     }
 
     /// Removes the data of a deleted workflow with the same ID. Then moves this one's data into or
-    /// out of the cluster buffer if its buffer type has changed.
-    async fn move_data(&self, id: &str, desired: &DesiredWorkflow) -> Result<(), BufferMoveError> {
+    /// out of the cluster buffer if its buffer type has changed. A fallback never moves out.
+    async fn move_data(
+        &self,
+        id: &str,
+        desired: &DesiredWorkflow,
+        is_fallback: bool,
+    ) -> Result<(), BufferMoveError> {
         let context = &self.context;
         if !self.is_current(id, desired).await {
             return Err(BufferMoveError::Pending);
@@ -212,6 +217,11 @@ impl WorkflowStarter {
             })?;
 
         match &desired.group {
+            Some(_) if desired.may_leave_cluster_buffer && !is_fallback => {
+                buffer_migration::move_out(context, id).await?;
+                // The next assignment gives it an owner outside the group.
+                Err(BufferMoveError::Pending)
+            }
             Some(group) if group.log.holds(id) => Ok(()),
             Some(group) => buffer_migration::move_in(context, id, &group.log).await,
             None => match placement::is_placed(context.registry(), id).await {
@@ -352,7 +362,9 @@ impl WorkflowStarter {
         fallback: Option<&FallbackStart>,
     ) -> Result<(StartedVersion, Value), String> {
         if let Some(FallbackStart { former, .. }) = fallback {
-            let bundle = serde_json::from_str(&former.bundle).map_err(|error| error.to_string())?;
+            let mut bundle =
+                serde_json::from_str(&former.bundle).map_err(|error| error.to_string())?;
+            fallback::follow_move(&mut bundle, desired.group.is_some());
             return Ok((former.clone(), bundle));
         }
 
