@@ -146,6 +146,11 @@ impl TableTracker {
         self.lock().diverge(table, cause, Some(sink), reason);
     }
 
+    /// Removes a sink's mark that was raised with this reason, which no longer holds.
+    pub(crate) fn withdraw(&self, table: &str, sink: &str, reason: &str) {
+        self.lock().withdraw(table, sink, reason);
+    }
+
     /// Makes every copy in a sink unverified.
     pub(crate) fn doubt_all(&self, sink: &str, reason: &str) {
         self.lock().doubt_all(Some(sink), reason);

@@ -285,6 +285,15 @@ impl TrackerState {
         }
     }
 
+    pub(super) fn withdraw(&mut self, table: &str, sink: &str, reason: &str) {
+        let is_cleared = self.tables.get_mut(table).is_some_and(|entry| {
+            entry.clear(|known| known.sink.as_deref() == Some(sink) && known.reason == reason)
+        });
+        if is_cleared {
+            self.announce_repair(table, COPIED_AGAIN);
+        }
+    }
+
     /// Marks every table that the source captures as diverged in one sink.
     pub(super) fn diverge_all(&mut self, cause: DivergenceCause, sink: Option<&str>, reason: &str) {
         let captured = self.current().filter(|(_, entry)| entry.record.is_captured);

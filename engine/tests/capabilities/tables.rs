@@ -313,3 +313,44 @@ async fn i12_truncate_supersedes_only_the_rejections_before_it_in_its_batch() {
     assert_eq!(ids, ["other", "after"]);
     crash(workflow).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i16_keyless_table_is_diverged_until_a_resend_has_filled_it_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let keyless = |id| {
+        let columns = hermod_sdk::RowMetadata::new(hermod_sdk::RowSchema::new(Vec::new()));
+        let message = Message::new(id, "{}")
+            .with_table("orders")
+            .with_row(columns);
+        message.with_operation(Operation::Create)
+    };
+    let truncate = event(TableEvent::truncate(false, false));
+    let other = row("other").with_table("items");
+    let source = source(vec![truncate, keyless("1"), keyless("2"), other]);
+    let sink = table_sink(&[TableEventKind::Truncate]);
+    let mut plan = scripted_plan(&source, &sink);
+    let keep = serde_json::json!({"keep": {"for_ms": 3_600_000, "bytes": 1 << 20}});
+    plan.graph.nodes[0] = crate::kit::node("source", "source", "in", keep);
+    plan.sinks[0].delivery.batch.messages = 1;
+    let workflow = engine(Some(&log)).start(plan).await.unwrap();
+    wait_for_acknowledgment(&source).await;
+
+    sink.set_responder(|message| match &*message.id {
+        "2" => WriteAction::Retry,
+        _ => WriteAction::Write,
+    });
+    let request = hermod_engine::ResendRequest {
+        seqs: (0, 4),
+        contains: None,
+        sinks: vec![workflow.plan().sinks[0].id.clone()],
+    };
+    workflow.resend(&log, &request, |_, _| true).await.unwrap();
+    wait_until("the first row is back", || sink.count() == 6).await;
+    assert_eq!(causes(&workflow), [DivergenceCause::Replay]);
+
+    sink.set_responder(|_| WriteAction::Write);
+    wait_until("the resend is delivered", || sink.count() == 8).await;
+    assert_eq!(causes(&workflow), []);
+    crash(workflow).await;
+}

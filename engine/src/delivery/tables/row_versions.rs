@@ -41,6 +41,8 @@ const SHAPES_MAX: usize = 4096;
 const WHOLE: u32 = u32::MAX;
 const UNKNOWN: u32 = u32::MAX - 1;
 
+const UNFILLED_REASON: &str = "a resend has emptied the table, and has not filled it again";
+
 /// The state that all writers of one sink share.
 pub(super) struct RowVersionGuard {
     index: Mutex<Option<RowVersions>>,
@@ -184,7 +186,8 @@ impl RowVersionGuard {
         for (SinkRecord { message, .. }, row) in records.iter().zip(rows) {
             let has_versions =
                 row.is_some() || (tables.keeps_captured_rows() && is_truncate(message));
-            let Some(mark) = followed_mark(message).filter(|_| has_versions) else {
+            let needs_index = has_versions || is_keyless_change(tables, message);
+            let Some(mark) = followed_mark(message).filter(|_| needs_index) else {
                 writes.push(VersionWrite::Alone);
                 continue;
             };
@@ -195,9 +198,43 @@ impl RowVersionGuard {
             };
             let index = slot.insert(index);
             index.used_at = Instant::now();
-            writes.push(index.decide(message, *row, mark.original));
+            writes.push(if has_versions {
+                index.decide(message, *row, mark.original)
+            } else {
+                VersionWrite::Alone
+            });
         }
         Ok(writes)
+    }
+
+    /// Marks a table without a key as diverged from when a resend empties it until its last row is back (I12).
+    pub(super) async fn record_refills(
+        &self,
+        tables: &SinkTables,
+        written: Vec<(&Message, ResendMark)>,
+    ) {
+        for (message, mark) in written {
+            if !is_keyless_change(tables, message) && !is_truncate(message) {
+                continue;
+            }
+            let index = self.index.lock().await;
+            let last_row = index
+                .as_ref()
+                .filter(|index| index.end == mark.followed_until)
+                .and_then(|index| index.tables.get(&CapturedRow::of(message).table))
+                .and_then(|table| table.keyless_change);
+
+            let is_followed = last_row > Some(mark.original);
+            if is_followed && is_truncate(message) {
+                tables.diverge(message, DivergenceCause::Replay, UNFILLED_REASON);
+            } else if !is_followed && mark.original < mark.followed_until {
+                let table = message.qualified_table();
+                tables
+                    .store
+                    .tracker
+                    .withdraw(&table, &tables.sink, UNFILLED_REASON);
+            }
+        }
     }
 }
 
@@ -367,6 +404,13 @@ impl RowVersions {
 /// Returns the mark of a resent message that later ones of the same resend may follow.
 fn followed_mark(message: &Message) -> Option<ResendMark> {
     ResendMark::of(message).filter(|mark| mark.original + 1 < mark.followed_until)
+}
+
+fn is_keyless_change(tables: &SinkTables, message: &Message) -> bool {
+    message.key.is_none()
+        && message.table_event().is_none()
+        && !is_keyed_by_target(message)
+        && tables.keeps_captured_rows()
 }
 
 fn is_truncate(message: &Message) -> bool {

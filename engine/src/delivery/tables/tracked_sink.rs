@@ -11,7 +11,9 @@ use hermod_sdk::{
 use prometheus::IntCounter;
 
 use super::{SinkTables, overtaking::OvertakingGuard};
-use crate::{primitives::stop::StopReason, tables::is_table_change};
+use crate::{
+    primitives::stop::StopReason, storage::resend_mark::ResendMark, tables::is_table_change,
+};
 
 /// A sink whose writes return only once the marks that they cause are durable.
 struct TrackedSink {
@@ -72,9 +74,15 @@ impl SinkTables {
                 SinkWriteResult::Each(outcomes) => {
                     outcomes.get(*index) == Some(&RecordOutcome::Written)
                 }
-            });
-        tracker.count_written(&self.sink, written.map(|(_, record)| &record.message));
+            })
+            .map(|(_, record)| &record.message);
+        let resent: Vec<_> = written
+            .clone()
+            .filter_map(|message| Some((message, ResendMark::of(message)?)))
+            .collect();
+        tracker.count_written(&self.sink, written);
 
+        self.row_versions.record_refills(self, resent).await;
         self.supersede(&batch.records, result, notices).await;
         match result {
             SinkWriteResult::Each(outcomes) => {
