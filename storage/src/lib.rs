@@ -91,6 +91,7 @@ pub mod internal {
             StoredSinkOrder, VersionOrders, backlog_update, save_with_orders, sink_orders,
         },
         registry::connection::save_connector,
+        registry::definer::{PartAdoption, definer_of},
         registry::lease::{leases_of, workflow_leases},
         registry::named_connection::{
             attach_connections, connection_key, connection_of, connection_users, list_connections,

@@ -27,6 +27,7 @@ pub(crate) mod audit_kind;
 pub(crate) mod backlog_orders;
 pub(crate) mod connection;
 mod credentials;
+pub(crate) mod definer;
 mod draft;
 mod error;
 mod favourite;

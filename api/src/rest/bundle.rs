@@ -197,8 +197,10 @@ pub(super) async fn save(
         _ => Vec::new(),
     };
     super::resources::authorize_workflow(&context, &request, &workflow, "/workflow").await?;
+    // The parts' revisions are read first, so the save fails if a workflow adopts one after the check.
+    let prepared = prepare_parts(&context, &request, operation, bundle.clone()).await;
     ownership::ensure_own_parts(&context, &id, &workflow, BundleRef::from(&bundle)).await?;
-    let (mut connections, named) = prepare_parts(&context, &request, operation, bundle).await?;
+    let (mut connections, named) = prepared?;
     let mut combined = json!({
         "workflow": workflow,
         "connections": named,

@@ -3,25 +3,28 @@
 //! Sources and sinks have one namespace, so a second definition would redirect the first workflow. To share
 //! one, a file refers to it, or marks its definition as shared. What two workflows already share stays so.
 
-use std::time::Duration;
-
 use hermod_engine::internal::Edition;
 use hermod_model::document::{BundleRef, ConnectorRef, WorkflowRef};
-use hermod_storage::{ObjectKey, ObjectKind, internal::object_name};
+use hermod_storage::{
+    ObjectKey, ObjectKind, Revision,
+    internal::{PartAdoption, definer_of, object_name},
+    registry::ConnectorWrite,
+};
 use serde_json::{Map, Value};
 
 use super::{
     connector_kind::{CONNECTION_LISTS, object_kind},
     context::ApiContext,
-    error::invalid,
+    error::{invalid, malformed},
+    request::ApiRequest,
 };
 use crate::{diagnostic::DocumentDiagnostic, http::problem::HttpProblem};
 
 /// The key that marks a definition as shared. It is not stored.
 pub(super) const SHARED: &str = "shared_definition";
 
-/// How long after its creation a source or sink may still be waiting for its workflow.
-const ADOPTION_TIME: Duration = Duration::from_secs(2);
+/// Lists the parts that a client has saved separately for a workflow, as in `source/in=12,sink/out=13`.
+const DEFINED_HEADER: &str = "x-defined-parts";
 
 /// Fails if a bundle defines a source or sink of another workflow.
 pub(super) async fn ensure_own_parts(
@@ -37,13 +40,16 @@ pub(super) async fn ensure_own_parts(
     {
         for (index, part) in parts.enumerate().filter(|(_, part)| !part.is_shared()) {
             let key = ObjectKey::new(object_kind(direction), part.id().unwrap_or_default());
-            let Some(stored) = context.registry.latest(key.kind, &key.id).await? else {
+            if context.registry.latest(key.kind, &key.id).await?.is_none() {
                 continue;
-            };
-            let mut users = users_once_settled(context, &key, stored.created_ms, workflow).await?;
+            }
+            let mut users = context.registry.users_of(&key).await?;
             let is_user = users.extract_if(.., |user| user == id).count() > 0;
-            if is_user && !only_refers(context, id, &key).await? {
-                continue;
+            let definer = definer_of(&context.registry, &key).await?;
+            match definer.filter(|definer| users.contains(definer)) {
+                Some(definer) => users = vec![definer],
+                None if is_user && !only_refers(context, id, &key).await? => continue,
+                None => {}
             }
 
             if let Some(owner) = exclusive_user(context, workflow, &users).await? {
@@ -66,24 +72,69 @@ pub(super) async fn ensure_own_parts(
     }
 }
 
-/// Returns a part's workflows. `apply` saves a part before its workflow, so a new one is given time to get it.
-async fn users_once_settled(
+/// Returns the parts of which a workflow becomes the definer when it is saved with `connectors`.
+pub(super) async fn adoptions(
     context: &ApiContext,
-    key: &ObjectKey,
-    created_ms: u64,
+    request: &ApiRequest,
+    id: &str,
     workflow: &Map<String, Value>,
-) -> Result<Vec<String>, HttpProblem> {
-    let users = context.registry.users_of(key).await?;
-    let age = Duration::from_millis(context.registry.store().now_ms().saturating_sub(created_ms));
-    if !users.is_empty()
-        || age >= ADOPTION_TIME
-        || !Edition::of_workflow(workflow).owns_inline_parts()
-    {
-        return Ok(users);
+    connectors: &[ConnectorWrite],
+) -> Result<Vec<PartAdoption>, HttpProblem> {
+    if !Edition::of_workflow(workflow).owns_inline_parts() {
+        return Ok(Vec::new());
+    }
+    let mut parts: Vec<PartAdoption> = connectors
+        .iter()
+        .filter(|write| write.key.kind != ObjectKind::Setting)
+        .map(|write| PartAdoption {
+            part: write.key.clone(),
+            revision: None,
+        })
+        .collect();
+    if parts.is_empty() {
+        parts = separately_saved(request)?;
+        let scopes = &request.caller()?.scopes;
+        parts.retain(|it| scopes.authorize_object("change", &it.part).is_ok());
     }
 
-    tokio::time::sleep(ADOPTION_TIME.saturating_sub(age)).await;
-    Ok(context.registry.users_of(key).await?)
+    let mut adoptions = Vec::new();
+    for adoption in parts {
+        let mut others = context.registry.users_of(&adoption.part).await?;
+        let is_user = others.extract_if(.., |user| user == id).count() > 0;
+        let definer = definer_of(&context.registry, &adoption.part).await?;
+        let is_adopted = if is_user {
+            others.is_empty() && definer.as_deref() != Some(id)
+        } else {
+            // One `apply` may save a workflow that refers to the part before the one that defines it.
+            others.is_empty() || adoption.revision.is_some()
+        };
+        if is_adopted {
+            adoptions.push(adoption);
+        }
+    }
+    Ok(adoptions)
+}
+
+fn separately_saved(request: &ApiRequest) -> Result<Vec<PartAdoption>, HttpProblem> {
+    let Some(header) = request.headers.get(DEFINED_HEADER) else {
+        return Ok(Vec::new());
+    };
+    let parse = |item: &str| {
+        let (part, revision) = item.trim().rsplit_once('=')?;
+        let (name, id) = part.split_once('/')?;
+        let mut kinds = [ObjectKind::Source, ObjectKind::Sink].into_iter();
+        Some(PartAdoption {
+            part: ObjectKey::new(kinds.find(|kind| kind.as_str() == name)?, id),
+            revision: Some(Revision(revision.parse().ok()?)),
+        })
+    };
+    header
+        .to_str()
+        .ok()
+        .and_then(|list| list.split(',').map(parse).collect())
+        .ok_or_else(|| {
+            malformed("the header `X-Defined-Parts` must list parts such as `sink/out=13`")
+        })
 }
 
 /// Returns whether a saved workflow has a source or sink by an explicit reference.

@@ -277,7 +277,8 @@ pub(crate) async fn create(
         ObjectPrecondition::Absent,
         AuditKind::WorkflowCreate,
     );
-    context.registry.save_workflow(&id, write).await?;
+    let edit = edit::PlannedEdit::for_write(&context, &request, &id, &write, &[]).await?;
+    edit.save(&context, &id, write, Vec::new()).await?;
     let (view, entity) = load_view(&context, &request, &id).await?;
     Ok(ApiResponse::created(&view).etag(entity.version))
 }

@@ -2,6 +2,7 @@
 
 mod edits;
 mod object;
+mod owned_parts;
 mod plan;
 mod versions;
 mod warnings;
@@ -20,6 +21,7 @@ use super::{
     workflow::edit::{self, SinkOrderArgs},
 };
 use object::{ApplyEffect, ApplyObjectKind, ApplyOutcome};
+use owned_parts::OwnedParts;
 use plan::ApplyPlan;
 use versions::DeferredVersions;
 
@@ -70,9 +72,9 @@ pub(super) struct ApplyArgs {
 pub(super) fn run(arguments: &ApplyArgs) -> Result<ProcessExit, CommandError> {
     let client = arguments.client.client()?;
     let documents = plan::read(&arguments.files)?;
-    let mut plan = ApplyPlan::new(&documents)?;
+    let plan = ApplyPlan::new(&documents)?;
     plan.check(&client)?;
-    plan.note_new_parts(&client)?;
+    let mut owned = OwnedParts::read(&client, &plan)?;
     let mut edits = edits::plan(&client, &plan, arguments)?;
     let mut outcomes = Vec::new();
     let mut first_error = None;
@@ -80,7 +82,7 @@ pub(super) fn run(arguments: &ApplyArgs) -> Result<ProcessExit, CommandError> {
     for object in plan.objects() {
         let is_workflow = object.kind == ApplyObjectKind::Workflow;
         let edit = is_workflow.then(|| edits.remove(object.id)).flatten();
-        match object.apply(&client, arguments, &plan, edit, &mut versions) {
+        match object.apply(&client, arguments, &plan, edit, &mut versions, &mut owned) {
             Ok(mut outcome) => {
                 first_error = outcome.start_error.take();
                 outcomes.push(outcome);

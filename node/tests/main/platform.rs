@@ -1,5 +1,6 @@
 //! A node with a metadata store: the API, state after a restart, and access control.
 
+mod adoption;
 pub(crate) mod alert_rules;
 mod alerting;
 mod audit_log;

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{
-    ConnectorWrite, MetadataRegistry, RegistryError, SavedWorkflow, WorkflowWrite, decode, encode,
-    workflow::SaveKind,
+    ConnectorWrite, MetadataRegistry, RegistryError, SavedWorkflow, WorkflowWrite, decode,
+    definer::PartAdoption, encode, workflow::SaveKind,
 };
 use crate::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreObject, StoreTransaction,
@@ -48,16 +48,22 @@ pub struct VersionOrders {
     pub sinks: Vec<(String, Option<String>)>,
 }
 
-/// Saves a version atomically with its orders.
+/// Saves a version atomically with its orders and adoptions.
 pub async fn save_with_orders(
     registry: &MetadataRegistry,
     workflow: &str,
     write: WorkflowWrite,
     connectors: Vec<ConnectorWrite>,
     request: VersionOrders,
+    adoptions: Vec<PartAdoption>,
 ) -> Result<SavedWorkflow, RegistryError> {
     registry
-        .save(workflow, write, connectors, SaveKind::Edit(request))
+        .save(
+            workflow,
+            write,
+            connectors,
+            SaveKind::Edit(request, adoptions),
+        )
         .await
 }
 

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::{
-    AuditAction, MetadataRegistry, RegistryEntity, RegistryError, encode, group,
+    AuditAction, MetadataRegistry, RegistryEntity, RegistryError, definer, encode, group,
     named_connection::{connection_of, connection_users, object_name},
     snapshot::changes_snapshot,
     version::record_changes,
@@ -108,6 +108,7 @@ impl MetadataRegistry {
         let transaction = StoreTransaction::new()
             .delete(key.clone(), precondition)
             .delete(marker.clone(), marker_precondition)
+            .delete(definer::key(&key), ObjectPrecondition::Any)
             .record(audit.draft(&key));
         match self.commit(transaction).await {
             // A reference was added concurrently.

@@ -9,6 +9,7 @@ use super::{
     backlog_orders::{self, VersionOrders},
     connection::usage_marker,
     decode,
+    definer::{PartAdoption, with_adoptions},
     draft::draft_key,
     encode, group,
     named_connection::{attach_connections, connection_of, object_name},
@@ -164,7 +165,7 @@ impl MetadataRegistry {
             id,
             write,
             connectors,
-            SaveKind::Edit(VersionOrders::default()),
+            SaveKind::Edit(VersionOrders::default(), Vec::new()),
         )
         .await
     }
@@ -234,11 +235,14 @@ impl MetadataRegistry {
             transaction = transaction.delete(draft_key(&audit.user, id), ObjectPrecondition::Any);
         }
         let transaction = self.with_connectors(transaction, &connectors).await?;
-        let transaction = transaction.and(match kind {
-            SaveKind::Edit(request) => backlog_orders::record(self, id, version, request).await?,
-            SaveKind::Declared(extra_changes) => extra_changes,
-        });
         let transaction = with_references(transaction, &document, &previous, &connectors)?;
+        let transaction = match kind {
+            SaveKind::Edit(request, adoptions) => {
+                let orders = backlog_orders::record(self, id, version, request).await?;
+                with_adoptions(self, transaction.and(orders), id, adoptions).await?
+            }
+            SaveKind::Declared(extra_changes) => transaction.and(extra_changes),
+        };
         let revision = self
             .commit_version(transaction, id, &record, &connectors)
             .await?;
@@ -478,7 +482,7 @@ pub const DRAINING: &str = "draining";
 pub const MANAGED_FIELDS: [&str; 3] = ["version", "changed_by", DRAINING];
 
 pub(super) enum SaveKind {
-    Edit(VersionOrders),
+    Edit(VersionOrders, Vec<PartAdoption>),
     /// A workflow from a file, with further changes for the same transaction.
     Declared(StoreTransaction),
 }

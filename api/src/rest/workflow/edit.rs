@@ -8,7 +8,7 @@ use hermod_model::{
 };
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition,
-    internal::{AuditKind, VersionOrders, connection_key, save_with_orders},
+    internal::{AuditKind, PartAdoption, VersionOrders, connection_key, save_with_orders},
     registry::{ConnectorReferences, ConnectorWrite, RegistryError, WorkflowWrite},
 };
 use serde_json::{Map, Value};
@@ -35,6 +35,7 @@ const OWNER_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) struct PlannedEdit {
     pub(crate) plan: EditPlan,
     request: EditRequest,
+    adoptions: Vec<PartAdoption>,
 }
 
 /// Reads the parameters `apply_to_backlog`, `discard_backlog` and `rename_sink`.
@@ -80,8 +81,13 @@ impl PlannedEdit {
         write: &WorkflowWrite,
         connectors: &[ConnectorWrite],
     ) -> Result<Self, HttpProblem> {
+        let adoptions =
+            ownership::adoptions(context, request, id, &write.document, connectors).await?;
         if write.expect == ObjectPrecondition::Absent {
-            return Ok(Self::default());
+            return Ok(Self {
+                adoptions,
+                ..Self::default()
+            });
         }
 
         let changes: Vec<_> = connectors
@@ -90,7 +96,7 @@ impl PlannedEdit {
             .collect();
         let bundle = dependents::bundle_with(context, &write.document, &changes).await?;
         let edit = Self::new(context, id, &bundle, requested_orders(request)?).await;
-        edit.accepted()
+        Self { adoptions, ..edit }.accepted()
     }
 
     /// Plans the version with this bundle.
@@ -137,7 +143,11 @@ impl PlannedEdit {
         // The steps that a rollback undoes must not go on delivering while the workflow stops.
         request.applies_to_backlog |=
             request.is_rollback && plan.backlog.as_ref().is_some_and(|backlog| backlog.applied);
-        Self { plan, request }
+        Self {
+            plan,
+            request,
+            adoptions: Vec::new(),
+        }
     }
 
     /// Fails if the plan refuses the version.
@@ -170,9 +180,16 @@ impl PlannedEdit {
             applies_to_backlog: self.request.applies_to_backlog,
             sinks: sinks.map(|order| (order.sink, order.successor)).collect(),
         };
-        save_with_orders(&context.registry, id, write, connectors, orders)
-            .await
-            .map(drop)
+        save_with_orders(
+            &context.registry,
+            id,
+            write,
+            connectors,
+            orders,
+            self.adoptions.clone(),
+        )
+        .await
+        .map(drop)
     }
 
     /// Returns the saved workflow, with what becomes of its backlog.

@@ -6,7 +6,9 @@ use hermod_api::ErrorCode;
 use hermod_engine::internal::Edition;
 use hermod_host::{
     bundle::ParsedDocument,
-    client::{self, ApiClient, ClientResponse, DocumentChange, RequestBodyOrigin},
+    client::{
+        self, ApiClient, ApiRequestBuilder, ClientResponse, DocumentChange, RequestBodyOrigin,
+    },
     console::output::truncate,
     error::CommandError,
 };
@@ -20,6 +22,7 @@ use serde_json::{Map, Value, json};
 
 use super::{
     ApplyArgs,
+    owned_parts::{DEFINED_HEADER, OwnedParts},
     plan::ApplyPlan,
     versions::{DEFER_HEADER, DeferredVersions},
     warnings,
@@ -104,8 +107,6 @@ pub(super) struct ApplyObject<'a> {
     pub(super) document: &'a ParsedDocument,
     /// JSON pointer to the object in its file.
     pub(super) pointer: String,
-    /// Whether the server lacked it when it said that it belongs to no other workflow.
-    pub(super) must_be_new: bool,
 }
 
 /// The result of applying one object.
@@ -189,8 +190,10 @@ impl ApplyObject<'_> {
         files: &ApplyPlan<'_>,
         mut plan: Option<EditPlan>,
         versions: &mut DeferredVersions<'_>,
+        owned: &mut OwnedParts<'_>,
     ) -> Result<ApplyOutcome, CommandError> {
-        let existing = client.find(&self.path())?.filter(|_| !self.must_be_new);
+        let existing = client.find(&self.path())?;
+        owned.ensure_unchanged(self, existing.as_ref())?;
         let desired = self.desired_document(existing.as_ref(), arguments.keep_secrets);
         let (effect, changes) = match &existing {
             None => (ApplyEffect::Created, Vec::new()),
@@ -220,11 +223,17 @@ impl ApplyObject<'_> {
         let mut start_error = None;
         let mut backlog = None;
         if !arguments.dry_run {
-            let saved = self.save(client, arguments, effect, existing, desired, versions)?;
-            if self.kind == ApplyObjectKind::Workflow && !saved.is_null() {
-                let saved: WorkflowView<Value> = client::parse(&saved)?;
-                backlog = saved.backlog;
-                plan = saved.plan;
+            let is_edit = self.kind == ApplyObjectKind::Workflow && existing.is_some();
+            if let Some(request) = self.save_request(client, arguments, effect, existing, versions)
+            {
+                let request = request.header_if(DEFINED_HEADER, owned.header_for(self));
+                let saved = self.send(request, desired, is_edit)?;
+                owned.note_saved(self, &saved);
+                if self.kind == ApplyObjectKind::Workflow {
+                    let saved: WorkflowView<Value> = saved.parse()?;
+                    backlog = saved.backlog;
+                    plan = saved.plan;
+                }
             }
             if should_start {
                 start_error = client.post(&["workflows", self.id, "start"]).err();
@@ -243,25 +252,22 @@ impl ApplyObject<'_> {
         })
     }
 
-    fn save(
+    /// Returns the request that saves the object, unless nothing needs saving.
+    fn save_request<'c>(
         &self,
-        client: &ApiClient,
+        client: &'c ApiClient,
         arguments: &ApplyArgs,
         effect: ApplyEffect,
         existing: Option<ClientResponse>,
-        desired: Map<String, Value>,
         versions: &mut DeferredVersions<'_>,
-    ) -> Result<Value, CommandError> {
-        let is_edit = self.kind == ApplyObjectKind::Workflow && existing.is_some();
+    ) -> Option<ApiRequestBuilder<'c>> {
         let mut default_message = None;
         let request = match existing {
             None => client.request(Method::POST, &[self.kind.collection()]),
             Some(existing) => {
                 if effect == ApplyEffect::Unchanged {
-                    default_message = versions.missing_version(client, self, &existing.body);
-                    if default_message.is_none() {
-                        return Ok(Value::Null);
-                    }
+                    default_message =
+                        Some(versions.missing_version(client, self, &existing.body)?);
                 }
                 let mut request = client.request(Method::PUT, &self.path());
                 if self.kind == ApplyObjectKind::Workflow {
@@ -284,12 +290,20 @@ impl ApplyObject<'_> {
             .as_deref()
             .or(default_message.as_deref())
             .filter(|_| self.kind == ApplyObjectKind::Workflow);
+        Some(request.query_if("message", message))
+    }
+
+    fn send(
+        &self,
+        request: ApiRequestBuilder<'_>,
+        desired: Map<String, Value>,
+        is_edit: bool,
+    ) -> Result<ClientResponse, CommandError> {
         let result = request
-            .query_if("message", message)
             .body(&Value::Object(desired))
             .with_origin(RequestBodyOrigin::at(self.document, self.pointer.clone()))
             .send();
-        result.map(|response| response.body).map_err(|failure| match failure.code {
+        result.map_err(|failure| match failure.code {
             ErrorCode::Conflict if is_edit => failure,
             ErrorCode::Stale | ErrorCode::Conflict => failure
                 .with_hint("the object was changed concurrently; review the difference with `--dry-run` and apply again"),

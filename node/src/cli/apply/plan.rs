@@ -123,21 +123,6 @@ impl<'a> ApplyPlan<'a> {
             .filter(|object| object.kind == ApplyObjectKind::Workflow)
     }
 
-    /// Notes which of the sources and sinks that belong to a workflow are new. Nobody else may create them meanwhile.
-    pub(super) fn note_new_parts(&mut self, client: &ApiClient) -> Result<(), CommandError> {
-        for object in &mut self.objects {
-            let workflow = BundleRef::from(&object.document.value).workflow().members();
-            let is_owned = workflow.is_some_and(|it| Edition::of_workflow(it).owns_inline_parts())
-                && matches!(object.kind, ApplyObjectKind::Source | ApplyObjectKind::Sink)
-                && !ConnectorRef::from(object.members).is_shared();
-            object.must_be_new = is_owned
-                && client
-                    .find(&[object.kind.collection(), object.id])?
-                    .is_none();
-        }
-        Ok(())
-    }
-
     pub(super) fn find(&self, kind: ApplyObjectKind, id: &str) -> Option<&ApplyObject<'a>> {
         self.objects()
             .find(|object| object.kind == kind && object.id == id)
@@ -359,7 +344,6 @@ fn split_bundle(document: &ParsedDocument) -> Result<Vec<ApplyObject<'_>>, Comma
                 members,
                 document,
                 pointer,
-                must_be_new: false,
             }),
             (Err(failure), _) | (_, Err(failure)) => details.extend(failure.details),
         }

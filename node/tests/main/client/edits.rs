@@ -150,6 +150,36 @@ fn i16_inline_sink_belongs_to_its_workflow_and_is_shared_by_reference() {
 }
 
 #[test]
+fn i16_workflow_that_uses_a_sink_without_defining_it_cannot_redefine_it() {
+    let fixture = ClientFixture::signed_in();
+    fixture.write(
+        "payroll.json",
+        &workflow("payroll", &json!({"out": file("payroll")})),
+    );
+    fixture.ok(&["apply", "-f", "payroll.json"]);
+    let mut news = workflow("news", &json!({"own": file("own")}));
+    news["dead_letter_sink_id"] = "out".into();
+    fixture.write("news.json", &news);
+    fixture.ok(&["apply", "-f", "news.json"]);
+
+    fixture.write(
+        "news.json",
+        &workflow("news", &json!({"out": file("news")})),
+    );
+    let refused = fixture.fails(2, &["apply", "-f", "news.json"]);
+    assert!(
+        refused.contains("belongs to workflow `payroll`"),
+        "{refused}"
+    );
+
+    fixture.write(
+        "payroll.json",
+        &workflow("payroll", &json!({"out": file("moved")})),
+    );
+    fixture.ok(&["apply", "-f", "payroll.json"]);
+}
+
+#[test]
 fn raising_an_edition_keeps_what_is_shared_and_allows_its_limits() {
     let fixture = ClientFixture::signed_in();
     let write = |id: &str, edition: u8, sinks: &Value| {
