@@ -8,6 +8,7 @@ mod error;
 mod history;
 pub(crate) mod secret_pointers;
 mod service;
+pub mod source_order;
 pub mod verification;
 
 pub use compat::Platform;

@@ -26,6 +26,7 @@ pub(crate) mod seek;
 pub(crate) mod shortage;
 pub(crate) mod sink_watermark;
 pub(crate) mod table_store;
+pub(crate) mod target_offset;
 pub(crate) mod tombstone;
 
 use std::sync::Arc;

@@ -3,7 +3,8 @@
 //! The [`dispatcher`] evaluates the graph and feeds each sink, after [`probes`] has tested the
 //! connections. A sink is written either [`sequential`]ly, one batch after the other, or [`keyed`],
 //! with many requests at once. Both share a [`SinkDelivery`], [`write`] through it, and follow the
-//! same [`judgment`] of the answer. [`tables`] wraps the sink for database tables.
+//! same [`judgment`] of the answer. [`tables`] wraps the sink for database tables, and [`healing`] deals with a
+//! target that has gone back in time.
 //!
 //! # The states of a message
 //!
@@ -44,6 +45,7 @@ pub(crate) mod dispatcher;
 mod duplicates;
 mod eviction;
 mod flow;
+mod healing;
 mod input;
 mod judgment;
 mod keyed;
@@ -72,6 +74,7 @@ use std::{sync::Arc, time::Duration};
 
 use hermod_sdk::{
     ConnectorError, ErrorPolicy, Message, SinkContext, SinkHost, SourceFactory, Text,
+    internal::TargetObserver as _,
 };
 use tokio::time::Instant;
 
@@ -97,6 +100,7 @@ use tables::SinkTables;
 
 pub(crate) use consumer::FeedConsumer;
 pub(crate) use flow::FlowControl;
+pub(crate) use healing::HealingSetup;
 pub(crate) use keyed::KeyedSetup;
 pub(crate) use read_ahead::FeedReadAhead;
 pub use reauthenticating::OBJECT_SINK_KIND;
@@ -138,6 +142,7 @@ pub(crate) struct DeliverySetup {
     pub(crate) crash_watch: Option<CrashWatch>,
     pub(crate) tables: Arc<TableStore>,
     pub(crate) limits: EngineLimits,
+    pub(crate) healing: HealingSetup,
     pub(crate) steps: Arc<dispatcher::EvaluatorContext>,
 }
 
@@ -162,6 +167,7 @@ pub(crate) struct SinkDelivery {
     progress: Arc<DeliveryProgress>,
     buffer: WorkflowBuffer,
     shutdown: SinkShutdown,
+    healing: HealingSetup,
 }
 
 impl SinkDelivery {
@@ -203,6 +209,7 @@ impl SinkDelivery {
             progress: setup.progress,
             buffer: setup.buffer,
             shutdown: setup.shutdown,
+            healing: setup.healing,
         }
     }
 
@@ -224,6 +231,12 @@ impl SinkDelivery {
     fn is_reproducible(&self, seq: u64) -> bool {
         let version = self.steps.versions.for_seq(seq);
         version.is_some_and(|version| version.is_reproducible)
+    }
+
+    /// Returns whether the sink refuses to write, because its target has gone back (I17).
+    fn has_target_loss(&self) -> bool {
+        let target = self.progress.target(self.index);
+        target.is_some_and(|target| target.watch().loss().is_some())
     }
 
     /// I5: waits while the lease is overdue. It is then either renewed, or the workflow is aborted.

@@ -124,7 +124,8 @@ pub mod internal {
         apply_deletion, begin_incarnation, discard_workflow_data,
     };
     pub use crate::runtime::engine::edits::{
-        ProposedEdit, SavedOrders, defer_orders, give_orders, halt_if_superseded, plan_edit,
+        ProposedEdit, SavedOrders, defer_orders, gap_in, give_orders, give_source_order,
+        halt_if_superseded, plan_edit, source_order_followed,
     };
     pub use crate::runtime::engine::erasure::{ErasureTrimmer, WorkflowDefinitions};
     pub use crate::runtime::engine::repeat::{EarlierRuns, RepeatScope, start_over};
@@ -139,12 +140,13 @@ pub mod internal {
             wait_for_sources,
         },
         tables::{has_unsaved_marks, is_reading_snapshot},
+        targets::{LossDecisionError, decide_target_loss, take_loss_events, target_loss},
     };
     pub use crate::runtime::resend_job::{
         ResendJobError, cancel_resend_job, resend_job, run_resend_job, start_resend_job,
     };
     pub use crate::storage::epoch::{DEFAULTS_VERSION, defaults_version};
-    pub use crate::tables::ended::EndedTables;
+    pub use crate::tables::{ended::EndedTables, losses::TargetLossEvent};
     pub use crate::validation::connection::{apply_connection, check_connection};
     pub use crate::validation::connector::reads_local_input;
     pub use crate::validation::edition::{Edition, UnknownEdition, defaults::EditionChange};

@@ -10,6 +10,7 @@
 //! | `stored` | What outlives a run |
 //! | `entry` | One table, and the marks that events such as skips and replays raise |
 //! | `state` | All tables, their log and their timeline |
+//! | `losses`, `healing` | What the targets have lost by going back in time |
 //! | `counting`, `offsets` | What the source has read, and the sinks have written and committed |
 
 pub(crate) mod basis;
@@ -17,6 +18,8 @@ mod copy;
 mod counting;
 pub(crate) mod ended;
 mod entry;
+mod healing;
+pub(crate) mod losses;
 mod offsets;
 mod snapshot;
 mod state;

@@ -16,6 +16,7 @@ pub(crate) mod edition;
 mod editor_schema;
 mod graph;
 mod group;
+mod healing;
 mod hidden_errors;
 mod idempotency;
 mod keys;

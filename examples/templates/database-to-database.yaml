@@ -3,6 +3,8 @@
 edition: 3
 id: database-to-database
 name: Shop to warehouse
+# A target that goes back in time gets these messages again.
+keep: { for: 24h, bytes: 1GiB }
 source:
   type: postgres_cdc
   connection_string: "${env:SHOP_DB}"

@@ -3,6 +3,8 @@
 edition: 3
 id: http-to-postgres
 name: HTTP API to PostgreSQL
+# A target that goes back in time gets these messages again.
+keep: { for: 24h, bytes: 1GiB }
 source:
   type: http
   config:

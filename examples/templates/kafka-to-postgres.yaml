@@ -2,6 +2,8 @@
 edition: 3
 id: kafka-to-postgres
 name: Kafka to PostgreSQL
+# A target that goes back in time gets these messages again.
+keep: { for: 24h, bytes: 1GiB }
 source:
   type: kafka
   brokers: [localhost:9092]

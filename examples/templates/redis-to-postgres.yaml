@@ -2,6 +2,8 @@
 edition: 3
 id: redis-to-postgres
 name: Redis stream to PostgreSQL
+# A target that goes back in time gets these messages again.
+keep: { for: 24h, bytes: 1GiB }
 source:
   type: redis
   addr: redis.example.com:6379

@@ -4,6 +4,8 @@
 edition: 3
 id: webhook-to-postgres
 name: Webhook to PostgreSQL
+# A target that goes back in time gets these messages again.
+keep: { for: 24h, bytes: 1GiB }
 source:
   type: webhook
   path: orders

@@ -16,6 +16,7 @@ pub(crate) mod remote_buffers;
 pub(crate) mod resend;
 pub(crate) mod resend_job;
 pub(crate) mod rotation;
+mod source_orders;
 pub(crate) mod source_resources;
 pub(crate) mod stalled;
 pub(crate) mod status;

@@ -45,6 +45,8 @@ pub struct SourceCapabilities {
     /// Whether the input ends. Event-time windows stay open until the end of a bounded source,
     /// because stored data is often not sorted by time.
     pub boundedness: SourceBoundedness,
+    /// Whether it implements [`open_after_gap`](crate::SourceConnector::open_after_gap).
+    pub recovers_from_gaps: bool,
 }
 
 /// Maximum size of a transaction that is written as one batch, in bytes. Larger transactions are
@@ -63,6 +65,7 @@ impl SourceCapabilities {
             transactions: false,
             partitions: false,
             boundedness: SourceBoundedness::Unbounded,
+            recovers_from_gaps: false,
         }
     }
 
@@ -74,7 +77,15 @@ impl SourceCapabilities {
             transactions: false,
             partitions: false,
             boundedness: SourceBoundedness::Unbounded,
+            recovers_from_gaps: false,
         }
+    }
+
+    /// Lets users choose a [`GapRemedy`](crate::GapRemedy) for the source's gaps.
+    #[must_use]
+    pub const fn with_gap_recovery(mut self) -> Self {
+        self.recovers_from_gaps = true;
+        self
     }
 
     /// Treats the parts of the source's position as partitions.

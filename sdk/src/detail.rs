@@ -108,6 +108,14 @@ impl RowMetadata {
         &self.unchanged
     }
 
+    /// Returns the names of the [unchanged](Self::unchanged) columns.
+    pub fn unchanged_names(&self) -> impl Iterator<Item = &str> {
+        let columns = self.row_schema.columns();
+        self.unchanged
+            .iter()
+            .filter_map(|index| Some(&*columns.get(usize::from(*index))?.name))
+    }
+
     /// Returns the indexes of the columns that hold a JSON null, in ascending order.
     pub fn json_nulls(&self) -> &[u16] {
         &self.json_nulls

@@ -69,6 +69,17 @@ pub trait SourceFactory: Send + Sync {
         cx: SourceContext,
     ) -> ConnectorFuture<'_, Box<dyn Source>>;
 
+    /// See [`SourceConnector::open_after_gap`]. For a merged source, `cx` names the member with the gap.
+    fn open_after_gap(
+        &self,
+        position: Option<Position>,
+        cx: SourceContext,
+        remedy: crate::GapRemedy,
+    ) -> ConnectorFuture<'_, Box<dyn Source>> {
+        let _ = (position, cx, remedy);
+        Box::pin(async { Err(unsupported("embedded", "go on after a gap")) })
+    }
+
     /// Tests the connection.
     fn probe(&self) -> ConnectorFuture<'_, ()>;
 
@@ -545,15 +556,14 @@ impl<T, C> ConfiguredConnector<T, C> {
     }
 }
 
-impl<T: SourceConnector> SourceFactory for ConfiguredConnector<T, T::Config> {
-    fn open(
-        &self,
-        position: Option<Position>,
-        cx: SourceContext,
-    ) -> ConnectorFuture<'_, Box<dyn Source>> {
-        let config = self.config.clone();
+impl<T: SourceConnector> ConfiguredConnector<T, T::Config> {
+    /// Has the source skip its workflow's own output.
+    fn guard_opened<'a>(
+        &'a self,
+        opening: ConnectorFuture<'a, T>,
+    ) -> ConnectorFuture<'a, Box<dyn Source>> {
         Box::pin(async move {
-            let source: Box<dyn Source> = Box::new(T::open(config, position, cx).await?);
+            let source: Box<dyn Source> = Box::new(opening.await?);
             Ok(match &self.own_output {
                 Some(own_output) => {
                     own_output
@@ -563,6 +573,25 @@ impl<T: SourceConnector> SourceFactory for ConfiguredConnector<T, T::Config> {
                 None => source,
             })
         })
+    }
+}
+
+impl<T: SourceConnector> SourceFactory for ConfiguredConnector<T, T::Config> {
+    fn open(
+        &self,
+        position: Option<Position>,
+        cx: SourceContext,
+    ) -> ConnectorFuture<'_, Box<dyn Source>> {
+        self.guard_opened(T::open(self.config.clone(), position, cx))
+    }
+
+    fn open_after_gap(
+        &self,
+        position: Option<Position>,
+        cx: SourceContext,
+        remedy: crate::GapRemedy,
+    ) -> ConnectorFuture<'_, Box<dyn Source>> {
+        self.guard_opened(T::open_after_gap(self.config.clone(), position, cx, remedy))
     }
 
     fn guarded(&self, guard: &mut FeedbackGuard) -> Option<Arc<dyn SourceFactory>> {

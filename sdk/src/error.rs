@@ -2,7 +2,7 @@
 
 use std::{error::Error, time::Duration};
 
-use crate::ErrorCause;
+use crate::{ErrorCause, gap::GapDetails};
 
 /// The kind of a connector error, which determines how the engine responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -103,7 +103,7 @@ pub struct ConnectorError {
     message: String,
     retry_after: Option<Duration>,
     hint: Option<String>,
-    gap: bool,
+    gap: Option<Box<GapDetails>>,
     denied: bool,
     reopen: bool,
     request_failure: Option<RequestFailure>,
@@ -120,7 +120,7 @@ impl ConnectorError {
             message: message.into(),
             retry_after: None,
             hint: None,
-            gap: false,
+            gap: None,
             denied: false,
             reopen: false,
             request_failure: None,
@@ -134,14 +134,30 @@ impl ConnectorError {
     /// continue.
     pub fn gap(message: impl Into<String>) -> Self {
         Self {
-            gap: true,
+            gap: Some(Box::default()),
             ..Self::new(ErrorKind::Corrupt, message)
         }
     }
 
     /// Returns whether messages have been permanently lost.
     pub fn is_gap(&self) -> bool {
-        self.gap
+        self.gap.is_some()
+    }
+
+    /// Returns what is known about a gap.
+    #[doc(hidden)]
+    pub fn gap_details(&self) -> Option<&GapDetails> {
+        self.gap.as_deref()
+    }
+
+    /// Adds to what is known about a gap. Other errors are unaffected.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_gap_details(mut self, edit: impl FnOnce(&mut GapDetails)) -> Self {
+        if let Some(details) = &mut self.gap {
+            edit(details);
+        }
+        self
     }
 
     /// Creates the request of a source to be opened again at its last position, as part of its

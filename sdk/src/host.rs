@@ -2,10 +2,11 @@
 
 use std::{
     any::Any,
+    fmt::Debug,
     sync::{Arc, Mutex, PoisonError},
 };
 
-use crate::{BroadcastRegistry, intent_log::IntentLog};
+use crate::{BroadcastRegistry, Text, intent_log::IntentLog, offset_watch::OffsetWatch};
 
 /// Services that an engine provides to its sinks. They are per engine, not per process, because a
 /// process can host several nodes.
@@ -18,6 +19,20 @@ pub struct SinkHost {
     pub broadcasts: BroadcastRegistry,
     writer_state: Option<Arc<Mutex<WriterState>>>,
     intent_log: Option<Arc<dyn IntentLog>>,
+    /// With its sink's ID, because a group passes the host on to its members.
+    target_observer: Option<(Text, Arc<dyn TargetObserver>)>,
+}
+
+/// What a transactional sink tells the engine about its target.
+pub trait TargetObserver: Debug + Send + Sync {
+    /// Returns the watch over the target's offset. The engine deals with any loss.
+    fn watch(&self) -> &OffsetWatch;
+
+    /// Says which server and database the sink has opened, which a secret may name.
+    fn locate(&self, location: &str);
+
+    /// Counts a commit by the way in which it was written.
+    fn count_commit(&self, path: &'static str);
 }
 
 /// The values that the writers of one sink share, at most one of each type.
@@ -31,6 +46,7 @@ impl SinkHost {
             broadcasts: self.broadcasts.clone(),
             writer_state: Some(Arc::default()),
             intent_log: None,
+            target_observer: None,
         }
     }
 
@@ -66,4 +82,22 @@ pub fn with_intent_log(host: &SinkHost, log: Arc<dyn IntentLog>) -> SinkHost {
 /// Returns the sink's intent log, if it has asked for one and its buffer outlives the process.
 pub fn intent_log(host: &SinkHost) -> Option<Arc<dyn IntentLog>> {
     host.intent_log.clone()
+}
+
+/// Returns the host for the only writer of a transactional sink.
+pub fn with_target_observer(
+    host: &SinkHost,
+    sink: Text,
+    observer: Arc<dyn TargetObserver>,
+) -> SinkHost {
+    SinkHost {
+        target_observer: Some((sink, observer)),
+        ..host.clone()
+    }
+}
+
+/// Returns the observer of a sink's target, if the engine has one.
+pub fn target_observer(host: &SinkHost, sink: &str) -> Option<Arc<dyn TargetObserver>> {
+    let (id, observer) = host.target_observer.as_ref()?;
+    (**id == *sink).then(|| observer.clone())
 }

@@ -37,6 +37,7 @@ mod feedback;
 mod flat_object;
 mod footprint;
 mod format;
+mod gap;
 mod group;
 mod host;
 mod intent_log;
@@ -49,7 +50,9 @@ mod memory;
 mod message;
 mod new_defaults;
 mod notices;
+mod offset_watch;
 mod opaque;
+mod open_wait;
 mod option_role;
 mod option_schema;
 mod origin;
@@ -98,12 +101,17 @@ pub mod internal {
         DatasetName, FeedbackGuard, InputLocator, InputPattern, Located, Locator, LoopPolicy,
         OutputLocator, OutputRole, OwnOutput, SinkOutput,
     };
-    pub use crate::host::{intent_log, with_intent_log};
+    pub use crate::gap::GapDetails;
+    pub use crate::host::{
+        TargetObserver, intent_log, target_observer, with_intent_log, with_target_observer,
+    };
     pub use crate::intent_log::IntentLog;
     pub use crate::json_text::{for_each_field, json_string_end, json_tokens};
     pub use crate::memory::MemoryBudget;
     pub use crate::notices::TableNotices;
+    pub use crate::offset_watch::{OffsetLoss, OffsetWatch};
     pub use crate::opaque::Opaque;
+    pub use crate::open_wait::{OpenWait, OpenWaitGuard};
     pub use crate::option_schema::{EditionRule, OptionSchema};
     pub use crate::placeholder::{Placeholder, TemplatePiece, names_in_braces, split_template};
     pub use crate::queue::QueueSettings;
@@ -139,6 +147,7 @@ pub use entry::{
 pub use error::{ConnectorError, ErrorKind, ErrorPolicy, RequestFailure};
 pub use error_cause::{ErrorCause, error_chain};
 pub use format::{OutputFormat, OutputFormatError};
+pub use gap::GapRemedy;
 pub use group::{SinkGroup, SinkGroupMember, SinkMemberRef};
 pub use host::SinkHost;
 pub use journal::{RemoteLog, RemoteLogDurability, RemoteLogName, RemoteLogReader};

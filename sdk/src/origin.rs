@@ -7,13 +7,22 @@ use serde::{Deserialize, Serialize};
 use crate::{Column, Message, RowSchema, TableEvent};
 
 /// The system that a row comes from, and how it was read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RowOrigin {
     /// The system that stores the row.
     pub system: SourceSystem,
     /// How the row was read.
     pub capture: CaptureMethod,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    old_rows: bool,
+}
+
+/// Compares the public fields.
+impl PartialEq for RowOrigin {
+    fn eq(&self, other: &Self) -> bool {
+        (self.system, self.capture) == (other.system, other.capture)
+    }
 }
 
 impl RowOrigin {
@@ -22,7 +31,26 @@ impl RowOrigin {
 
     /// Creates an origin.
     pub const fn new(system: SourceSystem, capture: CaptureMethod) -> Self {
-        Self { system, capture }
+        Self {
+            system,
+            capture,
+            old_rows: false,
+        }
+    }
+
+    /// States whether every change of a PostgreSQL table has its whole old row.
+    #[must_use]
+    pub const fn with_old_rows(mut self, old_rows: bool) -> Self {
+        self.old_rows = old_rows;
+        self
+    }
+
+    /// Returns whether changes are known to come without their old rows.
+    pub const fn lacks_old_rows(self) -> bool {
+        match (self.system, self.capture) {
+            (SourceSystem::Postgres, CaptureMethod::Cdc) => !self.old_rows,
+            (_, capture) => matches!(capture, CaptureMethod::Read),
+        }
     }
 }
 

@@ -130,6 +130,17 @@ pub trait SourceConnector: Source + Sized + 'static {
         cx: SourceContext,
     ) -> Result<Self, ConnectorError>;
 
+    /// Opens the source at the present, because it has a gap after `position`. Its first position must not
+    /// wait for a message. See [`SourceCapabilities::with_gap_recovery`].
+    async fn open_after_gap(
+        _config: Self::Config,
+        _position: Option<Position>,
+        _cx: SourceContext,
+        _remedy: crate::GapRemedy,
+    ) -> Result<Self, ConnectorError> {
+        Err(unsupported(Self::SPEC.kind, "go on after a gap"))
+    }
+
     /// Tests the connection without reading data.
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError>;
 

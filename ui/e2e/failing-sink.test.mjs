@@ -69,9 +69,9 @@ test("only the message that blocks a sink is sent to the dead-letter queue", asy
 
   await openPage(page, "/workflows/blocked");
   await page.getByText("without a key are sent in order").waitFor();
-  await page.getByRole("button", { name: "Actions for Picky" }).click();
-  await page.getByRole("menuitem", { name: "Dead-letter the blocking message" }).click();
-  await page.getByRole("button", { name: "Dead-letter message" }).click();
+  await page.getByRole("button", { name: "Dead-letter the blocking message…" }).click();
+  await page.getByTestId("effects").getByText("dead-letter queue").waitFor();
+  await page.getByRole("dialog").getByRole("button", { name: "Dead-letter the blocking message" }).click();
 
   await waitForStatus(page, "blocked", (status) => status.buffered === 0 && status.dead_letters === 1);
   assert.deepEqual(accepted, [1, 3]);

@@ -9,8 +9,8 @@ use hermod_engine::internal::ResendJobRequest;
 use hermod_model::{
     operations::{
         DatabaseDraft, JobRequest, MarkRepairedRequest, MigrateRequest, PendingDatabase,
-        PublishedMessage, SnapshotRequest, SourceAddress, TestMessage, TraceRequest,
-        VersionResponse, WaitRequest,
+        PublishedMessage, SnapshotRequest, SourceAddress, TargetLossRequest, TestMessage,
+        TraceRequest, VersionResponse, WaitRequest,
     },
     operations::{NodeRemoval, StalledWorkflow},
 };
@@ -474,8 +474,10 @@ fn runtime() -> Vec<ApiRoute> {
         route(get("/api/workflows/{id}/status"), "getStatus", VIEWER, "Returns a workflow's status", json::<WorkflowStatusView>(), by!(workflow::status)).errors(&[409, 422]),
         route(post("/api/workflows/{id}/migrate"), "migrateWorkflow", EDITOR, "Saves a version of a workflow with another buffer type. Its data moves when that version starts", json::<WorkflowView>(), by!(workflow::buffer::migrate))
             .body::<MigrateRequest>().etag().errors(&[409, 422]),
-        route(post("/api/workflows/{id}/snapshot"), "takeSnapshot", EDITOR, "Starts a new snapshot of a running workflow's source tables, while change capture continues", NO_CONTENT, by!(workflow::snapshot))
+        route(post("/api/workflows/{id}/snapshot"), "takeSnapshot", EDITOR, "Starts a new snapshot of a workflow's source tables, while change capture continues. A failed \
+         workflow takes it when it is restarted, and so gets past a gap", NO_CONTENT, by!(workflow::source_control::snapshot))
             .body::<SnapshotRequest>().errors(&[409, 422]),
+        route(post("/api/workflows/{id}/accept-gap"), "acceptGap", EDITOR, "Lets a source that has failed with a gap go on at the present, and marks its tables as diverged", NO_CONTENT, by!(workflow::source_control::accept_gap)).errors(&[409]),
         route(get("/api/workflows/{id}/tap"), "tapEdge", EDITOR, "Streams a sample of the messages that pass along an edge, at most ten per second, with \
          credentials masked", SuccessResponse::Events(TAP_EVENTS), by!(tap::open))
             .query(&[EDGE, CONTAINS]).errors(&[409, 422, 429]),
@@ -486,6 +488,10 @@ fn runtime() -> Vec<ApiRoute> {
             .body::<SkipBacklogRequest>().errors(&[409]),
         route(post("/api/workflows/{id}/sinks/{sink}/dead-letter"), "deadLetterBlocking", EDITOR, "Sends the message that blocks a sink to the dead-letter queue, so that the later ones are delivered", NO_CONTENT, by!(sink_control::dead_letter))
             .body::<DeadLetterBlockingRequest>().errors(&[409]),
+        route(post("/api/workflows/{id}/sinks/{sink}/heal"), "healTarget", EDITOR, "Delivers again what a sink's target has lost", NO_CONTENT, by!(sink_control::heal))
+            .body::<TargetLossRequest>().errors(&[409]),
+        route(post("/api/workflows/{id}/sinks/{sink}/accept-loss"), "acceptTargetLoss", EDITOR, "Lets a sink go on without what its target has lost, or clears the mark of such a loss", NO_CONTENT, by!(sink_control::accept_loss))
+            .body::<TargetLossRequest>().errors(&[409]),
         route(get("/api/workflows/{id}/messages"), "listMessages", EDITOR, "Lists the messages in a workflow's buffer, newest first, with credentials masked; \
          includes delivered messages if `keep` is set", json::<BufferedMessagePage>(), by!(messages::list))
             .query(&[CONTAINS, text("node", "Only messages on this node"), number("before", 0, u64::MAX, "Only lower sequence numbers. Use with `node` to fetch the next page"), FROM_MS_NO_DEFAULT, UNTIL_MS,

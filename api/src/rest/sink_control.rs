@@ -1,9 +1,12 @@
-//! Handlers for sink controls: pause, resume, retry now, skip the backlog, and dead-letter the
-//! blocking message.
+//! Handlers for sink controls: pause, resume, retry now, skip the backlog, dead-letter the blocking
+//! message, and heal or accept a target's loss.
 
 use std::sync::Arc;
 
-use hermod_model::resources::SinkOrder;
+use hermod_model::{
+    operations::{TargetLossDecision, TargetLossRequest},
+    resources::SinkOrder,
+};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::registry::RegistryEntity;
 use hermod_storage::{
@@ -226,4 +229,22 @@ pub(crate) async fn dead_letter(
         &SinkControlCommand::DeadLetter(seq),
     )
     .await
+}
+
+pub(crate) async fn heal(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let TargetLossRequest { since_ms, .. } = request.body()?;
+    let command = SinkControlCommand::DecideLoss(TargetLossDecision::Heal, since_ms);
+    send_command(&context, &request, AuditKind::SinkHeal, &command).await
+}
+
+pub(crate) async fn accept_loss(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let TargetLossRequest { since_ms, .. } = request.body()?;
+    let command = SinkControlCommand::DecideLoss(TargetLossDecision::Accept, since_ms);
+    send_command(&context, &request, AuditKind::SinkAcceptLoss, &command).await
 }

@@ -9,6 +9,7 @@ mod health;
 pub(super) mod list;
 pub(super) mod redact;
 pub(super) mod rollback;
+pub(super) mod source_control;
 pub(super) mod version;
 
 use std::{
@@ -17,11 +18,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use hermod_model::{
-    document::{BundleRef, WorkflowRef},
-    operations::SnapshotRequest,
-};
-use hermod_sdk::SourceCommand;
+use hermod_model::document::{BundleRef, WorkflowRef};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     Lease, ObjectKind, ObjectPrecondition, ReadConsistency,
@@ -548,31 +545,6 @@ fn status_view(
         behind: Some(status.is_behind()),
         status,
     }
-}
-
-pub(crate) async fn snapshot(
-    context: Arc<ApiContext>,
-    request: ApiRequest,
-) -> Result<ApiResponse, HttpProblem> {
-    let SnapshotRequest { tables } = request.body()?;
-    context
-        .registry
-        .get(ObjectKind::Workflow, request.id())
-        .await?;
-    let audit = request
-        .audit(AuditKind::WorkflowSnapshot)
-        .with("tables", tables.join(", "));
-    let command = SourceCommand::snapshot(tables.into_iter().map(Into::into).collect());
-    context
-        .registry
-        .record(audit.draft_of("workflow", request.id()))
-        .await?;
-    context
-        .platform
-        .workflows
-        .command_source(request.id(), command)
-        .await?;
-    Ok(ApiResponse::no_content())
 }
 
 /// Removes the verification of a deleted workflow, which holds some of its rows.

@@ -16,6 +16,9 @@ mod sqlite;
 /// The tables that the sinks write to, each named after its workflow.
 pub(super) const OUTPUT_TABLES: [&str; 2] = ["pushed", "generated"];
 
+const RESTORE_OFFSET: &str = "UPDATE hermod_tokens SET sequence = backup.sequence FROM backup \
+    WHERE workflow = 'pushed' AND sink = 'pushed' AND hermod_tokens.stream = backup.stream";
+
 /// A database with a view `TABLE_in_commit_order (seq, xact, key, n)` for each output table, and a
 /// table `token_history (serial, xact, workflow, stream, epoch)`. `xact` identifies a transaction.
 pub(super) trait SinkDatabase: Send + Sync {
@@ -28,6 +31,19 @@ pub(super) trait SinkDatabase: Send + Sync {
 
     /// Locks `pushed` against writes, and returns after `duration`.
     fn block_writes(&self, duration: Duration) -> anyhow::Result<()>;
+
+    /// Notes how far `pushed` and its offset have come. Rows are only ever added, so that is a backup.
+    fn back_up(&self) -> anyhow::Result<()> {
+        self.sql(
+            "DROP TABLE IF EXISTS backup; CREATE TABLE backup AS SELECT stream, sequence, \
+             (SELECT max(seq) FROM pushed_in_commit_order) AS last_row \
+             FROM hermod_tokens WHERE workflow = 'pushed' AND sink = 'pushed'",
+        )
+        .map(drop)
+    }
+
+    /// Takes both back to the backup, without closing the sink's connection.
+    fn restore(&self) -> anyhow::Result<()>;
 
     /// Runs SQL statements and returns the rows with tab-separated columns.
     fn sql(&self, statements: &str) -> anyhow::Result<String>;

@@ -84,13 +84,7 @@ impl ChaosCluster {
             token,
         };
         let mut client = cluster.node_client(0).with_timeout(OPERATION_TIMEOUT);
-        workflows::create(
-            &mut client,
-            &*cluster.database,
-            cluster.buffer,
-            options.pace(),
-            options.has_consumers(),
-        )?;
+        workflows::create(&mut client, &*cluster.database, options)?;
         Ok(cluster)
     }
 

@@ -43,10 +43,12 @@ pub enum FaultKind {
     SlowCpuAll,
     /// Delays the traffic between nodes by 20 ms in each direction.
     SlowLinks,
+    /// Takes the sink's database back to a backup, from which the log must heal it.
+    RestoreTarget,
 }
 
 impl FaultKind {
-    const FAILURES: [Self; 10] = [
+    const FAILURES: [Self; 11] = [
         Self::Kill,
         Self::Pause,
         Self::Partition,
@@ -57,6 +59,7 @@ impl FaultKind {
         Self::Membership,
         Self::RollingRestart,
         Self::CutLink,
+        Self::RestoreTarget,
     ];
 
     const SLOWDOWNS: [Self; 6] = [
@@ -69,12 +72,13 @@ impl FaultKind {
     ];
 
     /// The failures that do not require root.
-    pub(super) const UNPRIVILEGED: [Self; 5] = [
+    pub(super) const UNPRIVILEGED: [Self; 6] = [
         Self::Kill,
         Self::Pause,
         Self::Wipe,
         Self::Membership,
         Self::RollingRestart,
+        Self::RestoreTarget,
     ];
 
     /// Returns the name used on the command line and in reports.
@@ -96,6 +100,7 @@ impl FaultKind {
             Self::SlowCpu => "slow-cpu",
             Self::SlowCpuAll => "slow-cpu-all",
             Self::SlowLinks => "slow-links",
+            Self::RestoreTarget => "restore-target",
         }
     }
 
@@ -127,7 +132,8 @@ impl FaultKind {
     }
 
     pub(super) fn is_tolerated_by(self, buffer: TestedBuffer) -> bool {
-        buffer == TestedBuffer::Cluster || !matches!(self, Self::Wipe | Self::Membership)
+        buffer == TestedBuffer::Cluster
+            || !matches!(self, Self::Wipe | Self::Membership | Self::RestoreTarget)
     }
 
     pub(super) fn needs_root(self) -> bool {
@@ -155,6 +161,7 @@ impl FaultKind {
                 | Self::StalledSyncAll
                 | Self::SlowCpuAll
                 | Self::SlowLinks
+                | Self::RestoreTarget
         )
     }
 }

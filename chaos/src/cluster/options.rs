@@ -109,6 +109,11 @@ impl ClusterTestOptions {
 
         for fault in &self.faults {
             let name = fault.name();
+            if *fault == FaultKind::RestoreTarget && self.buffer != TestedBuffer::Cluster {
+                bail!(
+                    "`{name}` needs the cluster buffer, whose messages every owner can deliver again"
+                );
+            }
             if !fault.is_tolerated_by(self.buffer) {
                 bail!("`{name}` discards a disk, which only the cluster buffer survives");
             }

@@ -161,6 +161,8 @@ pub struct ClusterTestReport {
     pub totals: ChaosReport,
     /// Downtime by kind of fault.
     pub faults: BTreeMap<&'static str, FaultSummary>,
+    /// Messages that the target lost by being restored, and got again.
+    pub healed: u64,
     /// The progress during each round of slowness.
     pub progress: Vec<ProgressReport>,
     /// What the consumers have seen, if the run had any.
@@ -225,6 +227,7 @@ impl ClusterTestReport {
             stale_key_values: first(key_order.stale_keys),
             totals,
             faults: faults.collect(),
+            healed: measurements.healed,
             progress: measurements.progress,
             queue: None,
             defaults: measurements.defaults,

@@ -33,6 +33,7 @@ pub(super) struct RoundMeasurements {
     pub(super) victims: BTreeMap<&'static str, u32>,
     pub(super) by_fault: BTreeMap<&'static str, FaultMeasurements>,
     pub(super) progress: Vec<ProgressReport>,
+    pub(super) healed: u64,
     pub(super) defaults: Option<DefaultsReport>,
 }
 

@@ -6,11 +6,10 @@ use anyhow::ensure;
 use serde_json::{Value, json};
 
 use super::{
-    OPERATION_TIMEOUT, REGISTERS, TestedBuffer,
+    ClusterTestOptions, FaultKind, OPERATION_TIMEOUT, REGISTERS, TestedBuffer,
     client::ChaosApiClient,
     consumers::{QUEUE, SECRET},
     database::SinkDatabase,
-    options::LoadPace,
     registers,
 };
 
@@ -21,13 +20,12 @@ const GENERATED_RATE: u64 = 50;
 pub(super) fn create(
     client: &mut ChaosApiClient,
     database: &dyn SinkDatabase,
-    buffer: TestedBuffer,
-    pace: LoadPace,
-    has_consumers: bool,
+    options: &ClusterTestOptions,
 ) -> anyhow::Result<()> {
+    let buffer = options.buffer;
     let webhook =
         json!({"id": "hook", "type": "webhook", "config": {"path": "chaos", "key_field": "key"}});
-    let rate = pace.rate(GENERATED_RATE);
+    let rate = options.pace().rate(GENERATED_RATE);
     let generator =
         json!({"id": "made", "type": "generator", "config": {"rate": rate, "size": 100}});
     let mut start = |id: &str, acknowledge: &str, source: Value| {
@@ -35,8 +33,12 @@ pub(super) fn create(
         workflow["buffer"] = json!({"type": buffer});
         let mut bundle =
             json!({"workflow": workflow, "sources": [source], "sinks": [database.sink(id)]});
-        if has_consumers && id == "pushed" {
+        if options.has_consumers() && id == "pushed" {
             add_queue(&mut bundle);
+        }
+        if options.faults.contains(&FaultKind::RestoreTarget) && id == "pushed" {
+            bundle["workflow"]["keep"] = json!({"for": "2m"});
+            bundle["sinks"][0]["on_target_loss"] = "heal".into();
         }
         client.post("/api/workflows/import", &bundle)?;
         client.post(&format!("/api/workflows/{id}/start"), &json!({}))

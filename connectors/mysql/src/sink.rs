@@ -31,8 +31,8 @@ use hermod_connectors_sql::{
 use hermod_sdk::{
     Batch, BatchSize, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec,
     ConnectorStability, Dataset, DeliveryGuarantee, Message, PreflightFinding, ReadBack, Sink,
-    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice,
-    TargetRowId,
+    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkHost, SinkWriteResult,
+    TableNotice, TargetRowId,
     internal::{OutputLocator, OutputRole, SinkOutput},
 };
 
@@ -112,9 +112,18 @@ impl SinkConnector for MysqlSink {
     type Config = MysqlOptions;
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
+        Self::open_in(options, cx, &SinkHost::default()).await
+    }
+
+    async fn open_in(
+        options: Self::Config,
+        cx: SinkContext,
+        host: &SinkHost,
+    ) -> Result<Self, ConnectorError> {
         let timeout = Duration::from_millis(options.timeout_ms);
         let target = MysqlSinkTarget::new(&options)?;
-        let tables = SqlTableSink::open(target, options.write_settings()?, cx, timeout).await?;
+        let tables =
+            SqlTableSink::open(target, options.write_settings()?, cx, host, timeout).await?;
         Ok(Self(tables))
     }
 

@@ -21,8 +21,9 @@ mod schema;
 pub(crate) mod tables;
 mod write;
 
-pub use backend::{offset_table, origins, read_back, store};
-pub use config::{SqlDelete, SqlMapping, SqlNewColumn, SqlUnsupportedValue};
+pub(crate) use backend::stream_offset::WatchedContext;
+pub use backend::{offset_table, origins, read_back, store, stream_offset::WritePath};
+pub use config::{SqlDelete, SqlMapping, SqlNewColumn, SqlUnsupportedValue, SqlWiderKey};
 pub use history::SqlHistory;
 pub use model::{
     alteration, block, config, configured, error, history, replica, step, table, value,

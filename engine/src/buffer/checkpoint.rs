@@ -199,7 +199,11 @@ impl Checkpointer {
         let snapshot = self.changes_since(&last_checkpoint);
         let lowest_cursor = snapshot.cursors.iter().copied().min().unwrap_or(0);
         let first_retained = match &self.retention {
-            Some(retention) => retention.first_retained(lowest_cursor).await,
+            Some(retention) => {
+                retention
+                    .first_retained(lowest_cursor, self.progress.first_lost())
+                    .await
+            }
             None => lowest_cursor,
         };
         if let Some(log) = &self.log {

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use hermod_sdk::Text;
 use hermod_wal::{Batch, Log};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
 
 use crate::{
     graph::routes::{EVERY_MESSAGE, routes},
@@ -36,27 +36,12 @@ pub(crate) struct StoredGraph(pub(crate) GraphDocument);
 
 impl FormerSteps {
     pub(crate) fn read(log: &Log, scope: &str) -> Result<Self, serde_json::Error> {
-        let mut parts = log.registers(&keys::former_steps(scope));
-        if parts.is_empty() {
-            return Ok(Self::default());
-        }
-
-        parts.sort();
-        let text: Vec<u8> = parts.into_iter().flat_map(|(_, part)| part).collect();
-        serde_json::from_slice(&text)
+        read_parts(log, &keys::former_steps(scope))
     }
 
     pub(crate) fn record(&self, log: &Log, scope: &str, batch: &mut Batch) {
-        let prefix = keys::former_steps(scope);
-        for (name, _) in log.registers(&prefix) {
-            batch.unset(&name);
-        }
-        if !self.0.is_empty() {
-            let text = serde_json::to_vec(self).expect("it has only strings and numbers");
-            for (part, bytes) in text.chunks(PART_BYTES).enumerate() {
-                batch.set(&format!("{prefix}{part:04}"), bytes);
-            }
-        }
+        let value = (!self.0.is_empty()).then_some(self);
+        record_parts(log, &keys::former_steps(scope), value, batch);
     }
 
     /// Forgets the updates at which no sink had passed a message from `oldest` on.
@@ -76,6 +61,48 @@ impl FormerSteps {
             if let Some(passed) = update.passed.remove(from) {
                 update.passed.insert(to.clone(), passed);
             }
+        }
+    }
+}
+
+/// For each sink that heals its target, the versions with which it gets the retained messages, by their first
+/// sequence numbers. An update of the backlog changes them only from that sink's cursor on.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct WrittenSteps(pub(crate) BTreeMap<Text, Vec<(u64, StoredGraph)>>);
+
+impl WrittenSteps {
+    pub(crate) fn read(log: &Log, scope: &str) -> Result<Self, serde_json::Error> {
+        read_parts(log, &keys::written_steps(scope))
+    }
+
+    pub(crate) fn record(&self, log: &Log, scope: &str, batch: &mut Batch) {
+        let value = (!self.0.is_empty()).then_some(self);
+        record_parts(log, &keys::written_steps(scope), value, batch);
+    }
+}
+
+fn read_parts<T: DeserializeOwned + Default>(
+    log: &Log,
+    prefix: &str,
+) -> Result<T, serde_json::Error> {
+    let mut parts = log.registers(prefix);
+    if parts.is_empty() {
+        return Ok(T::default());
+    }
+
+    parts.sort();
+    let text: Vec<u8> = parts.into_iter().flat_map(|(_, part)| part).collect();
+    serde_json::from_slice(&text)
+}
+
+fn record_parts(log: &Log, prefix: &str, value: Option<&impl Serialize>, batch: &mut Batch) {
+    for (name, _) in log.registers(prefix) {
+        batch.unset(&name);
+    }
+    if let Some(value) = value {
+        let text = serde_json::to_vec(value).expect("it has only strings and numbers");
+        for (part, bytes) in text.chunks(PART_BYTES).enumerate() {
+            batch.set(&format!("{prefix}{part:04}"), bytes);
         }
     }
 }

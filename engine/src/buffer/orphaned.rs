@@ -229,8 +229,10 @@ fn registers(log: &Log, scope: &str) -> Vec<String> {
         .filter(|name| log.register(name).is_some())
         .collect();
     let prefixes = [
+        keys::confirmed(scope, ""),
         keys::cursors(scope),
         keys::former_steps(scope),
+        keys::written_steps(scope),
         keys::graphs(scope),
         keys::held_by(scope, ""),
         keys::outcomes(scope, ""),

@@ -140,6 +140,11 @@ impl OutcomeLedger {
             .push(sink, seq..seq + 1, EntryKind::Skipped);
     }
 
+    /// Records that a target has lost messages, which stay out from now on.
+    pub(crate) fn record_given_up(&self, sink: &Text, seqs: Range<u64>) {
+        self.lock().entries.push(sink, seqs, EntryKind::Skipped);
+    }
+
     /// Records that a sink may have confirmed a message without writing it.
     pub(crate) fn record_uncertain(&self, sink: &Text, seq: u64) {
         self.lock()
@@ -177,6 +182,12 @@ impl OutcomeLedger {
     /// Returns what is recorded about a message at a sink.
     pub(crate) fn evidence(&self, sink: &str, seq: u64) -> SinkEvidence {
         self.lock().entries.evidence(sink, seq)
+    }
+
+    /// The same for consecutive messages.
+    pub(crate) fn evidence_of(&self, sink: &str, seqs: Range<u64>) -> Vec<SinkEvidence> {
+        let excerpt = self.lock().entries.excerpt(sink, &seqs);
+        seqs.map(|seq| excerpt.evidence(sink, seq)).collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, LedgerState> {

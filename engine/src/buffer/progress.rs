@@ -15,7 +15,7 @@ use hermod_wal::StreamId;
 use prometheus::IntCounter;
 use tokio::sync::{Notify, watch};
 
-use super::{RingBuffer, outcomes::OutcomeLedger};
+use super::{RingBuffer, outcomes::OutcomeLedger, target_offset::TargetOffset};
 use crate::storage::{
     failure_clocks::FailureClocks, keys, settled::SettledRanges, source_position,
 };
@@ -58,6 +58,8 @@ pub(crate) struct DeliveryProgress {
     // Trimmed inline rather than by a task, because ingest may be waiting for the space.
     ring: Option<Arc<RingBuffer>>,
     outcomes: OutcomeLedger,
+    /// By sink, what a transactional one knows of its target.
+    targets: Vec<Option<Arc<TargetOffset>>>,
 }
 
 #[derive(Default)]
@@ -138,7 +140,25 @@ impl DeliveryProgress {
                 .collect(),
             ring,
             outcomes: OutcomeLedger::default(),
+            targets: Vec::new(),
         }
+    }
+
+    pub(crate) fn with_targets(self, targets: Vec<Option<Arc<TargetOffset>>>) -> Self {
+        Self { targets, ..self }
+    }
+
+    pub(crate) fn target(&self, sink: usize) -> Option<&Arc<TargetOffset>> {
+        self.targets.get(sink)?.as_ref()
+    }
+
+    /// Returns the first delivered message that a target has lost and may get again.
+    pub(super) fn first_lost(&self) -> Option<u64> {
+        self.targets
+            .iter()
+            .flatten()
+            .filter_map(|target| target.held_from())
+            .min()
     }
 
     /// Completes the tracker, after what earlier runs have parked is published.
@@ -342,7 +362,7 @@ impl DeliveryProgress {
         encode_settled: impl Fn(&SettledRanges, u64) -> Option<Vec<u8>>,
     ) -> ProgressSnapshot {
         let mut snapshot = ProgressSnapshot::default();
-        for (id, sink) in sinks.iter().zip(&self.lock().sinks) {
+        for (index, (id, sink)) in sinks.iter().zip(&self.lock().sinks).enumerate() {
             snapshot.cursors.push(sink.cursor);
             snapshot.trims.extend(&sink.trims);
             snapshot.parked_keys.push(match sink.parked_records {
@@ -351,6 +371,11 @@ impl DeliveryProgress {
             });
             snapshot.registers.extend([
                 (keys::receipts(scope, id), sink.receipts.clone()),
+                (
+                    keys::confirmed(scope, id),
+                    self.target(index)
+                        .and_then(|target| target.encode(sink.cursor)),
+                ),
                 (
                     keys::settled(scope, id),
                     encode_settled(&sink.settled, sink.cursor),

@@ -59,15 +59,15 @@ impl BufferRetention {
     }
 
     /// Returns the first sequence number to retain, given that all sinks have passed everything
-    /// below `low`.
-    pub(crate) async fn first_retained(self: &Arc<Self>, low: u64) -> u64 {
+    /// below `low`. From `lost` on, messages give way only to a lack of space (I17).
+    pub(crate) async fn first_retained(self: &Arc<Self>, low: u64, lost: Option<u64>) -> u64 {
         if !self.is_due() {
             return self.first.load(Relaxed).min(low);
         }
         let retention = self.clone();
         // This reads from disk.
         let first =
-            tokio::task::spawn_blocking(move || retention.compute_first_retained(low)).await;
+            tokio::task::spawn_blocking(move || retention.compute_first_retained(low, lost)).await;
         // If the check did not finish, for example during shutdown, evict nothing.
         let first = first.unwrap_or_default().min(low);
         self.first.fetch_max(first, Relaxed);
@@ -86,7 +86,7 @@ impl BufferRetention {
         is_due
     }
 
-    fn compute_first_retained(&self, low: u64) -> u64 {
+    fn compute_first_retained(&self, low: u64, lost: Option<u64>) -> u64 {
         let (log, stream) = (self.file.log(), self.file.stream_id());
         let (first, end) = self.file.bounds();
         if first >= low {
@@ -114,7 +114,9 @@ impl BufferRetention {
         });
         let first_by_size = low.saturating_sub(self.plan.bytes.min(available) / bytes_per_message);
         let from = first.max(first_by_size);
-        first_unexpired(log, stream, from..low, self.plan.duration_ms)
+        let by_policy = first_unexpired(log, stream, from..low, self.plan.duration_ms);
+        let by_quota = low.saturating_sub(available / bytes_per_message);
+        lost.map_or(by_policy, |lost| by_policy.min(lost.max(by_quota)))
     }
 }
 

@@ -98,6 +98,8 @@ impl BlockWriter {
             return Err(reason);
         }
         match written {
+            // The write of the rows deals with that.
+            Err(_) if delivery.has_target_loss() => Ok(()),
             Err(error) if error.kind().policy() != ErrorPolicy::DeadLetter => {
                 delivery
                     .back_off(&error, "write", started, &mut delivery.backoff())

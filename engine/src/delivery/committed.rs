@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use hermod_sdk::{DeliveryGuarantee, Position, Sink, SinkFactory, SinkRecord, SourceFactory};
+use hermod_sdk::{
+    CommittedOffset, DeliveryGuarantee, Position, SinkFactory, SinkRecord, SourceFactory,
+};
 
 /// Number of consecutive new messages after which no more committed ones are expected.
 const CONSECUTIVE_NEW_MAX: usize = 100_000;
@@ -19,7 +21,7 @@ pub(super) struct CommittedFilter {
 
 impl CommittedFilter {
     pub(super) fn new(
-        sink: &dyn Sink,
+        committed: &[CommittedOffset],
         factory: &dyn SinkFactory,
         comparer: Option<Arc<dyn SourceFactory>>,
     ) -> Self {
@@ -27,7 +29,6 @@ impl CommittedFilter {
         if let Some(comparer) = &comparer
             && factory.repeats() == DeliveryGuarantee::Transactional
         {
-            let committed = sink.committed();
             for position in committed
                 .iter()
                 .filter_map(|offset| offset.position.as_ref())

@@ -111,6 +111,12 @@ impl SinkDelivery {
                 if has_failed {
                     self.reporter.set_error(None);
                 }
+                if let Some(target) = self.progress.target(self.index) {
+                    target.adopt_target();
+                }
+                if self.has_target_loss() {
+                    self.tables.tracker().forget_committed(&self.id);
+                }
                 let values_replaced = self.reporter.values_replaced.clone();
                 return self.tables.track(sink, values_replaced).await.map(Some);
             }

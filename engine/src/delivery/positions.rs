@@ -27,7 +27,19 @@ impl SinkPositions {
         for offset in sink.committed() {
             self.record(offset.position.as_ref());
         }
-        CommittedFilter::new(sink, factory, self.comparer.clone())
+        CommittedFilter::new(sink.committed(), factory, self.comparer.clone())
+    }
+
+    /// Returns the filter for the messages that a sink got from earlier buffers.
+    pub(super) fn of_other_streams(
+        &self,
+        sink: &dyn Sink,
+        factory: &dyn SinkFactory,
+        stream: &str,
+    ) -> CommittedFilter {
+        let mut committed = sink.committed().to_vec();
+        committed.retain(|offset| *offset.stream != *stream);
+        CommittedFilter::new(&committed, factory, self.comparer.clone())
     }
 
     /// Records a position that the sink has reached.

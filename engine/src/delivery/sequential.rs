@@ -7,6 +7,7 @@ use super::{
     batcher::{DeliveryAction, SinkBatcher},
     block_writer::BlockWriter,
     committed::CommittedFilter,
+    healing::TargetGuard,
     input::WriterInput,
     parked::ParkedBacklog,
     pending_batch::{self, PendingBatch},
@@ -22,6 +23,7 @@ use crate::{
 pub(super) struct SequentialWriter<'a> {
     delivery: &'a SinkDelivery,
     unconfirmed: UnconfirmedWrites<'a>,
+    guard: Option<TargetGuard<'a>>,
 }
 
 impl<'a> SequentialWriter<'a> {
@@ -29,6 +31,7 @@ impl<'a> SequentialWriter<'a> {
         Self {
             delivery,
             unconfirmed: UnconfirmedWrites::new(delivery),
+            guard: TargetGuard::new(delivery),
         }
     }
 
@@ -49,6 +52,9 @@ impl<'a> SequentialWriter<'a> {
             delivery.reporter.set_error(None);
             if is_connector {
                 delivery.reconcile_offset(&mut *sink).await?;
+            }
+            if let Some(guard) = &mut self.guard {
+                Box::pin(guard.recover(&mut *sink, None)).await?;
             }
             if Box::pin(self.write_parked(&mut *sink, parked.as_mut())).await?
                 && self.write_all(&mut *sink, &mut batcher).await?
@@ -125,8 +131,7 @@ impl<'a> SequentialWriter<'a> {
         let mut blocks = BlockWriter::default();
         let mut skipped = 0;
         loop {
-            batcher.resize(delivery.flow.batch_messages());
-            let Some(action) = batcher.next(self.unconfirmed.deadline()).await? else {
+            let Some(action) = self.next_action(sink, batcher).await? else {
                 return Ok(true);
             };
             let (mut records, boundary, transactions) = match action {
@@ -189,6 +194,24 @@ impl<'a> SequentialWriter<'a> {
         }
     }
 
+    async fn next_action(
+        &mut self,
+        sink: &mut dyn Sink,
+        batcher: &mut SinkBatcher,
+    ) -> Result<Option<DeliveryAction>, StopReason> {
+        let mut deadline = self.unconfirmed.deadline();
+        if let Some(guard) = &mut self.guard {
+            deadline = deadline.or(guard.check_if_idle(sink).await?);
+        }
+
+        batcher.resize(self.delivery.flow.batch_messages());
+        let action = batcher.next(deadline).await;
+        if let Some(guard) = &mut self.guard {
+            guard.note_time();
+        }
+        action
+    }
+
     /// Writes the records before an event and then stops, so that an operator can repair the target
     /// from that point. Returns false if the sink lost accepted messages.
     async fn stop_after(
@@ -233,6 +256,14 @@ impl<'a> SequentialWriter<'a> {
                     }
                 }
                 BatchWriteEnd::Lost => return Ok(false),
+                BatchWriteEnd::WentBack(batch) => {
+                    let guard = self
+                        .guard
+                        .as_mut()
+                        .expect("only a watched target reports a loss");
+                    Box::pin(guard.recover(sink, Some(batch.records()[0].seq))).await?;
+                    stack.push(batch);
+                }
                 BatchWriteEnd::Rejected(batch) => {
                     // One bad message causes many halves to be rejected, so only the first
                     // rejection affects the batch size.

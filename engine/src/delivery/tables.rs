@@ -13,7 +13,10 @@ mod superseded;
 mod tracked_sink;
 mod watched_rows;
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
 
 use hermod_model::operations::DivergenceCause;
 use hermod_sdk::{DeliveryGuarantee, Message, SinkCapabilities, SinkRecord, TableEventKind, Text};
@@ -24,7 +27,7 @@ use crate::{
     dead_letter::{DeadLetterEntry, DeadLetterQueue},
     plan::{follows_row_exits, stores_rows},
     primitives::stop::StopReason,
-    tables::{SaveUrgency, is_table_change},
+    tables::{SaveUrgency, TableTracker, is_table_change},
 };
 use newer_rows::NewerRowGuard;
 use overtaking::OvertakingGuard;
@@ -56,6 +59,8 @@ pub(super) struct SinkTables {
     newer_rows: NewerRowGuard,
     resends: ResendGuard,
     row_versions: RowVersionGuard,
+    /// Whether the writes repeat earlier ones, whose effects on dead letters and tables are recorded.
+    is_healing: AtomicBool,
 }
 
 impl SinkTables {
@@ -83,7 +88,16 @@ impl SinkTables {
             row_versions: RowVersionGuard::new(setup.limits.resend_rows),
             steps: setup.steps.clone(),
             index: setup.index,
+            is_healing: AtomicBool::new(false),
         }
+    }
+
+    pub(super) fn tracker(&self) -> &TableTracker {
+        &self.store.tracker
+    }
+
+    pub(super) fn set_healing(&self, is_healing: bool) {
+        self.is_healing.store(is_healing, Ordering::Relaxed);
     }
 
     /// Returns whether a captured change overwrites what the target has for its row.
@@ -92,7 +106,7 @@ impl SinkTables {
     }
 
     /// I12: a mark is durable before the cursor passes the message that caused it.
-    async fn save_marks(&self) -> Result<(), StopReason> {
+    pub(super) async fn save_marks(&self) -> Result<(), StopReason> {
         self.store.save(SaveUrgency::Now).await
     }
 

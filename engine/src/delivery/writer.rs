@@ -32,6 +32,8 @@ pub(super) enum BatchWriteEnd {
     Split(PendingBatch, PendingBatch),
     /// The sink failed and lost the messages it had accepted but not confirmed.
     Lost,
+    /// The target lacks messages from before the batch, and has taken none of it.
+    WentBack(PendingBatch),
 }
 
 /// Retries a batch, and the first part of one that it has split.
@@ -47,6 +49,8 @@ pub(super) struct BatchWriter<'a> {
     is_uncertain: bool,
     /// Why the latest attempt settled nothing.
     last_error: Option<WriteFailure>,
+    /// Set if the batch heals a target: where the skips end that its records have already survived.
+    survived_skips: Option<u64>,
 }
 
 impl<'a> BatchWriter<'a> {
@@ -58,7 +62,28 @@ impl<'a> BatchWriter<'a> {
             may_have_arrived: false,
             is_uncertain: false,
             last_error: None,
+            survived_skips: None,
         }
+    }
+
+    /// Creates a writer for records that were delivered before. Only a skip beyond `survived_skips` drops them.
+    pub(super) fn for_healing(delivery: &'a SinkDelivery, survived_skips: u64) -> Self {
+        Self {
+            survived_skips: Some(survived_skips),
+            ..Self::new(delivery)
+        }
+    }
+
+    /// Returns the sequence number that a skip must pass in order to reach a batch.
+    fn skip_seq(&self, batch: &PendingBatch) -> u64 {
+        batch.records()[0].seq.max(self.survived_skips.unwrap_or(0))
+    }
+
+    async fn drop_skipped(&self, batch: &mut PendingBatch) -> Result<usize, StopReason> {
+        if self.survived_skips >= Some(self.delivery.flow.skip_until()) {
+            return Ok(0);
+        }
+        self.delivery.drop_skipped(batch).await
     }
 
     pub(super) async fn write(
@@ -86,15 +111,17 @@ impl<'a> BatchWriter<'a> {
                 (first, Some(rest)) => return Ok(BatchWriteEnd::Split(first, rest)),
                 (unsplit, None) => batch = unsplit,
             }
-            delivery.drop_skipped(&mut batch).await?;
-            delivery.dead_letters.enforce_key_order(&mut batch).await?;
+            self.drop_skipped(&mut batch).await?;
+            if self.survived_skips.is_none() {
+                delivery.dead_letters.enforce_key_order(&mut batch).await?;
+            }
             if batch.is_empty() {
                 return Ok(self.end(&batch));
             }
 
-            let probe = delivery.flow.admit(batch.records()[0].seq).await;
+            let probe = delivery.flow.admit(self.skip_seq(&batch)).await;
             // Check again, because the sink may have been paused for a long time.
-            if delivery.drop_skipped(&mut batch).await? > 0 {
+            if self.drop_skipped(&mut batch).await? > 0 {
                 continue;
             }
             if let Some((_, probe_size)) = &probe
@@ -112,6 +139,9 @@ impl<'a> BatchWriter<'a> {
                 .write_once(sink, &mut batch, is_divisible, gives_up)
                 .await?;
             match write.judgment.verdict {
+                AttemptVerdict::Failed(_) if delivery.has_target_loss() => {
+                    return Ok(BatchWriteEnd::WentBack(batch));
+                }
                 AttemptVerdict::RejectedWhole => {
                     delivery.flow.record_data_error();
                     return Ok(BatchWriteEnd::Rejected(batch));
@@ -159,7 +189,7 @@ impl<'a> BatchWriter<'a> {
             tokio::select! {
                 biased;
                 () = delivery.wait_after(&error.fault, "write", write.started, wait) => {}
-                () = delivery.flow.wait_until_skipped(batch.records()[0].seq) => {}
+                () = delivery.flow.wait_until_skipped(self.skip_seq(batch)) => {}
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Validates messages against the workflow's schema before they enter the graph.
 
 use hermod_schemas::{Schema, SchemaDefinition};
-use hermod_sdk::{Message, Operation};
+use hermod_sdk::{Message, Operation, RowMetadata};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -117,15 +117,20 @@ impl SchemaGate {
 }
 
 /// Returns how a message violates a schema, if it does. Deletes and table-level events have no
-/// document to validate.
+/// document to validate, and a field that an update leaves out as unchanged is not missing.
 pub(super) fn find_violation(schema: &Schema, message: &mut Message) -> Option<String> {
     let has_document = message.operation != Operation::Delete
         && message.table_event().is_none()
         && !message.payload.is_absent();
+    let row = message
+        .row()
+        .filter(|row| !row.unchanged().is_empty())
+        .cloned();
+    let unchanged: Vec<&str> = row.iter().flat_map(RowMetadata::unchanged_names).collect();
     match message.payload.value() {
         _ if !has_document => None,
         Ok(document) => schema
-            .find_violation(document)
+            .find_partial_violation(document, &unchanged)
             .map(|violation| violation.to_string()),
         Err(_) => Some("the message is not JSON".to_owned()),
     }

@@ -15,10 +15,10 @@ use std::{
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    ConnectorError, ErrorKind, ErrorPolicy, Message, MessageMetadata, Position, PositionError,
-    PreflightFinding, ReadLimit, ReadOutcome, ResumeMode, Source, SourceBatch, SourceCapabilities,
-    SourceCommand, SourceContext, SourceFactory, SourceOpener, SourceReport, StepOutput,
-    TableNotice, TablePhase, TableReport, Text, internal::FeedbackGuard,
+    ConnectorError, ErrorKind, ErrorPolicy, GapRemedy, Message, MessageMetadata, Position,
+    PositionError, PreflightFinding, ReadLimit, ReadOutcome, ResumeMode, Source, SourceBatch,
+    SourceCapabilities, SourceCommand, SourceContext, SourceFactory, SourceOpener, SourceReport,
+    StepOutput, TableNotice, TablePhase, TableReport, Text, internal::FeedbackGuard,
 };
 
 use super::alignment::SourceAlignment;
@@ -88,6 +88,43 @@ impl MergedSourceFactory {
         (0..self.members.len()).filter(has_tables).collect()
     }
 
+    /// Starts to open each member. The one that `cx` names goes on with `remedy`.
+    fn open_members(
+        &self,
+        position: Option<&Position>,
+        cx: &SourceContext,
+        remedy: Option<GapRemedy>,
+    ) -> Box<dyn Source> {
+        let with_tables = self.members_with_tables(cx);
+        let members = self.members.iter().enumerate().map(|(index, member)| {
+            let label_key = match with_tables[..] {
+                [first, _, ..] if first == index => Some(MessageMetadata::FIRST_SOURCE),
+                [_, _, ..] if with_tables.contains(&index) => Some(MessageMetadata::SOURCE),
+                _ => None,
+            };
+            let position = position.and_then(|combined| self.position_of(index, combined));
+            let context = SourceContext {
+                source: member.id.clone(),
+                ..cx.clone()
+            };
+            let remedy = remedy.filter(|_| member.id == cx.source);
+            if let Some(alignment) = &self.alignment {
+                alignment.set_ended(&member.source_step, false);
+            }
+            MergedMemberReader {
+                label_key,
+                alignment: self.alignment.clone(),
+                ..MergedMemberReader::new(member.clone(), position, context, remedy)
+            }
+        });
+        Box::new(MergedSource {
+            members: members.collect(),
+            first: 0,
+            in_transaction: None,
+            is_finite: self.pushed.is_empty(),
+        })
+    }
+
     /// Compares positions member by member.
     fn compare(
         &self,
@@ -129,38 +166,16 @@ impl SourceFactory for MergedSourceFactory {
         position: Option<Position>,
         cx: SourceContext,
     ) -> MemberOpenFuture<'_, Box<dyn Source>> {
-        Box::pin(async move {
-            let with_tables = self.members_with_tables(&cx);
-            let members = self.members.iter().enumerate().map(|(index, member)| {
-                let label_key = match with_tables[..] {
-                    [first, _, ..] if first == index => Some(MessageMetadata::FIRST_SOURCE),
-                    [_, _, ..] if with_tables.contains(&index) => Some(MessageMetadata::SOURCE),
-                    _ => None,
-                };
-                let position = position
-                    .as_ref()
-                    .and_then(|combined| self.position_of(index, combined));
-                let context = SourceContext {
-                    source: member.id.clone(),
-                    ..cx.clone()
-                };
-                if let Some(alignment) = &self.alignment {
-                    alignment.set_ended(&member.source_step, false);
-                }
-                MergedMemberReader {
-                    label_key,
-                    alignment: self.alignment.clone(),
-                    ..MergedMemberReader::new(member.clone(), position, context)
-                }
-            });
-            let merged: Box<dyn Source> = Box::new(MergedSource {
-                members: members.collect(),
-                first: 0,
-                in_transaction: None,
-                is_finite: self.pushed.is_empty(),
-            });
-            Ok(merged)
-        })
+        Box::pin(async move { Ok(self.open_members(position.as_ref(), &cx, None)) })
+    }
+
+    fn open_after_gap(
+        &self,
+        position: Option<Position>,
+        cx: SourceContext,
+        remedy: GapRemedy,
+    ) -> MemberOpenFuture<'_, Box<dyn Source>> {
+        Box::pin(async move { Ok(self.open_members(position.as_ref(), &cx, Some(remedy))) })
     }
 
     fn probe(&self) -> MemberOpenFuture<'_, ()> {
@@ -252,6 +267,8 @@ struct MergedMemberReader {
     alignment: Option<Arc<SourceAlignment>>,
     /// Position to resume from.
     position: Option<Position>,
+    /// How it goes on after its gap, until it has produced a position.
+    remedy: Option<GapRemedy>,
     state: MemberReaderState,
     backoff: Backoff,
     retry_log: RetryLog,
@@ -264,13 +281,19 @@ struct MergedMemberReader {
 }
 
 impl MergedMemberReader {
-    fn new(member: MergedSourceMember, position: Option<Position>, context: SourceContext) -> Self {
+    fn new(
+        member: MergedSourceMember,
+        position: Option<Position>,
+        context: SourceContext,
+        remedy: Option<GapRemedy>,
+    ) -> Self {
         let mut reader = Self {
             member,
             context,
             label_key: None,
             alignment: None,
             position,
+            remedy,
             state: MemberReaderState::Ended,
             backoff: Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
             retry_log: RetryLog::default(),
@@ -286,9 +309,13 @@ impl MergedMemberReader {
     fn open(&self, delay: Duration) -> MemberOpenFuture<'static, Box<dyn Source>> {
         let (factory, context) = (self.member.factory.clone(), self.context.clone());
         let position = self.position.clone();
+        let remedy = self.remedy;
         Box::pin(async move {
             tokio::time::sleep(delay).await;
-            factory.open(position, context).await
+            match remedy {
+                Some(remedy) => factory.open_after_gap(position, context, remedy).await,
+                None => factory.open(position, context).await,
+            }
         })
     }
 
@@ -304,7 +331,7 @@ impl MergedMemberReader {
     fn fail(&mut self, error: ConnectorError) -> Result<(), ConnectorError> {
         self.keep_table_status();
         if error.kind().policy() != ErrorPolicy::Pause {
-            return Err(error);
+            return Err(error.with_gap_details(|gap| gap.member = Some(self.member.id.clone())));
         }
         let source = &self.member.id;
         if error.is_reopen() {
@@ -375,6 +402,7 @@ impl MergedMemberReader {
                 self.backoff.reset();
                 self.retry_log.reset();
                 self.last_error = None;
+                self.remedy = None;
                 Ok(Some(ReadOutcome::Batch(self.tag_batch(batch))))
             }
             Err(error) => self.fail(error).map(|()| None),
@@ -450,6 +478,29 @@ impl<T> Future for FirstReady<'_, T> {
 }
 
 impl MergedSource {
+    /// Has a member with a gap try again, while another is getting past its own. Neither could do that otherwise.
+    fn defer_gap(
+        &mut self,
+        index: usize,
+        read: Result<Option<ReadOutcome>, ConnectorError>,
+    ) -> Result<Option<ReadOutcome>, ConnectorError> {
+        let mut others = self
+            .members
+            .iter()
+            .enumerate()
+            .filter(|(other, _)| *other != index);
+        if !read.as_ref().is_err_and(ConnectorError::is_gap)
+            || others.all(|(_, other)| other.remedy.is_none())
+        {
+            return read;
+        }
+
+        let member = &mut self.members[index];
+        let delay = member.backoff.next_delay();
+        member.state = MemberReaderState::Opening(member.open(delay));
+        Ok(None)
+    }
+
     fn all_ended(&self) -> bool {
         let mut states = self.members.iter().map(|member| &member.state);
         states.all(|state| matches!(state, MemberReaderState::Ended))
@@ -475,7 +526,7 @@ impl Source for MergedSource {
                 .collect();
             reads.sort_by_key(|(index, _)| (index + count - first) % count);
             let (index, read) = FirstReady(reads).await;
-            let Some(read) = read? else {
+            let Some(read) = self.defer_gap(index, read)? else {
                 if !matches!(self.members[index].state, MemberReaderState::Open(_)) {
                     // Its open transaction will be redelivered from the start.
                     self.in_transaction = None;

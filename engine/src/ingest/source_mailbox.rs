@@ -1,9 +1,13 @@
 //! Connects the API to a running source: status reports flow out, and commands flow in.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
-use hermod_sdk::{ConnectorError, ErrorKind, SourceCommand, SourceReport};
+use hermod_model::operations::SourceOrder;
+use hermod_sdk::{
+    ConnectorError, ErrorKind, SourceCommand, SourceReport, Text, internal::OpenWait,
+};
 use tokio::sync::{mpsc, oneshot};
+use tokio_util::sync::CancellationToken;
 
 /// Maximum number of queued commands (I9).
 const QUEUED_COMMANDS_MAX: usize = 16;
@@ -17,6 +21,12 @@ pub(crate) struct SourceCommandRequest {
 /// The source's latest report and its command queue, for one workflow run.
 pub(crate) struct SourceMailbox {
     report: Mutex<SourceReport>,
+    pub(crate) open_wait: OpenWait,
+    /// What a user has asked for while the previous run had failed.
+    pub(crate) order: OnceLock<SourceOrder>,
+    pub(crate) order_followed: CancellationToken,
+    /// The source whose gap has ended this run, if an order can restart it.
+    pub(crate) gap_in: OnceLock<Text>,
     commands: mpsc::Sender<SourceCommandRequest>,
     // Held here until the source reader takes it.
     receiver: Mutex<Option<mpsc::Receiver<SourceCommandRequest>>>,
@@ -27,6 +37,10 @@ impl SourceMailbox {
         let (commands, receiver) = mpsc::channel(QUEUED_COMMANDS_MAX);
         Self {
             report: Mutex::default(),
+            open_wait: OpenWait::default(),
+            order: OnceLock::new(),
+            order_followed: CancellationToken::new(),
+            gap_in: OnceLock::new(),
             commands,
             receiver: Mutex::new(Some(receiver)),
         }
@@ -49,10 +63,13 @@ impl SourceMailbox {
 
     /// Returns the source's latest report.
     pub(crate) fn report(&self) -> SourceReport {
-        self.report
+        let mut report = self
+            .report
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+            .clone();
+        report.warning = self.open_wait.description().or(report.warning);
+        report
     }
 
     /// Sends a command to the source and waits until the source has started on it.

@@ -2,6 +2,7 @@
 
 mod acknowledgment;
 mod append;
+mod gaps;
 mod page_gate;
 mod report;
 
@@ -16,7 +17,8 @@ use std::{
 
 use hermod_sdk::{
     ConnectorError, ErrorPolicy, Message, Position, ReadLimit, ReadOutcome, Source, SourceContext,
-    SourceFactory, Text, internal::MemoryBudget,
+    SourceFactory, Text,
+    internal::{MemoryBudget, OpenWait},
 };
 use hermod_wal::AppendTicket;
 use tokio::sync::{mpsc, watch};
@@ -39,10 +41,14 @@ use crate::{
     storage::log::{DataLog, LogError},
 };
 
+pub(crate) use gaps::GapRecovery;
 pub(crate) use report::SourceReportTimer;
 
 /// Maximum number of batches in flight to the log (I9).
 const PENDING_MAX: usize = 8;
+
+/// How long a source may take to open before the status says so.
+const SLOW_OPEN: Duration = Duration::from_secs(10);
 
 /// Maximum number of messages and bytes per read.
 const READ_LIMIT: ReadLimit = ReadLimit {
@@ -82,6 +88,7 @@ pub(crate) struct SourceReader {
     pub(crate) status: WorkflowStatusReporter,
     pub(crate) metrics: EngineMetrics,
     pub(crate) retry_log: RetryLog,
+    pub(crate) gaps: GapRecovery,
     pub(crate) stamper: IngestStamper,
     pub(crate) stop: CancellationToken,
     /// Whether a sink compares each message's position with its committed offset.
@@ -131,7 +138,8 @@ enum SourceReaderEvent {
 impl SourceReader {
     /// Reads until the source ends or reading is stopped.
     pub(crate) async fn run(mut self) -> Result<SourceReaderOutcome, StopReason> {
-        let outcome = self.read_to_end().await;
+        let open_wait = self.mailbox.open_wait.clone();
+        let outcome = open_wait.scope(Box::pin(self.read_to_end())).await;
         // Remove the gauges, or their stale values would be exported forever.
         for gauge in self.mailbox.report().gauges {
             let labels = [&*self.context.workflow, &*self.context.source, &*gauge.name];
@@ -144,6 +152,7 @@ impl SourceReader {
     async fn read_to_end(&mut self) -> Result<SourceReaderOutcome, StopReason> {
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(30));
         let mut outcome = SourceReaderOutcome::default();
+        self.accept_order().await?;
         loop {
             let Some(mut source) = self.open(&mut backoff).await? else {
                 return Ok(outcome);
@@ -166,12 +175,10 @@ impl SourceReader {
 
     async fn open(&mut self, backoff: &mut Backoff) -> Result<Option<Box<dyn Source>>, StopReason> {
         loop {
-            let opening = self
-                .factory
-                .open(self.position.clone(), self.context.clone());
             let opened = tokio::select! {
                 () = self.stop.cancelled() => return Ok(None),
-                opened = opening => opened,
+                opened = self.open_once() => opened,
+                never = report_slow_open(self.mailbox.open_wait.clone()) => match never {},
             };
             match opened {
                 Ok(mut source) => {
@@ -195,6 +202,7 @@ impl SourceReader {
         let mut pending = PendingAppends::new();
         // The members of a merged source open later, so its first report is always empty.
         self.report_timer.has_reported |= !self.factory.members().is_empty();
+        self.request_owed_snapshot(source).await;
         self.publish_report(source);
         loop {
             match self.next_event(source, &mut pending).await {
@@ -220,7 +228,10 @@ impl SourceReader {
                     drop(response.send(source.command(command).await));
                     self.publish_report(source);
                 }
-                SourceReaderEvent::ReportDue => self.publish_report(source),
+                SourceReaderEvent::ReportDue => {
+                    self.request_owed_snapshot(source).await;
+                    self.publish_report(source);
+                }
                 SourceReaderEvent::Read(Ok(ReadOutcome::Batch(batch))) => {
                     if self.has_unreadable_pages(&batch) {
                         self.drain_pending(source, &mut pending, outcome).await?;
@@ -230,17 +241,8 @@ impl SourceReader {
                     }
 
                     backoff.reset();
-                    self.retry_log.reset();
-                    self.block_pacer.record(&batch.messages, &self.buffer);
-                    let records = batch
-                        .messages
-                        .iter()
-                        .filter(|message| message.table_event().is_none());
-                    if let Some(newest) = records.clone().next_back() {
-                        self.status.record_source_delay(newest);
-                    }
-                    self.status
-                        .count_read(records.map(Message::row_count).sum());
+                    self.note_position(&batch.position);
+                    self.note_batch(&batch.messages);
                     if !self.ingest(source, batch, &mut pending, outcome).await? {
                         self.drain_pending(source, &mut pending, outcome).await?;
                         return Ok(Some(false));
@@ -259,6 +261,19 @@ impl SourceReader {
                 }
             }
         }
+    }
+
+    fn note_batch(&mut self, messages: &[Message]) {
+        self.retry_log.reset();
+        self.block_pacer.record(messages, &self.buffer);
+        let records = messages
+            .iter()
+            .filter(|message| message.table_event().is_none());
+        if let Some(newest) = records.clone().next_back() {
+            self.status.record_source_delay(newest);
+        }
+        self.status
+            .count_read(records.map(Message::row_count).sum());
     }
 
     async fn next_event(
@@ -297,13 +312,16 @@ impl SourceReader {
     }
 
     async fn pause(
-        &self,
+        &mut self,
         error: &ConnectorError,
         action: &'static str,
         backoff: &mut Backoff,
     ) -> Result<(), StopReason> {
         let fault = Fault::from(error);
         self.status.count_source_failure(fault.clone());
+        if self.recovers_from(error).await? {
+            return Ok(());
+        }
         if error.is_reopen() {
             tracing::info!(workflow = %self.context.workflow, source = %self.context.source, "{error}");
             let delay = tokio::time::sleep(backoff.next_delay());
@@ -338,6 +356,16 @@ impl SourceReader {
         }
         Ok(())
     }
+}
+
+/// Says that a source is still being opened, unless it says what it waits for.
+async fn report_slow_open(open_wait: OpenWait) -> std::convert::Infallible {
+    tokio::time::sleep(SLOW_OPEN).await;
+    let mut wait = OpenWait::begin();
+    if open_wait.description().is_none() {
+        wait.describe("the source is still being opened, and waits for its server");
+    }
+    std::future::pending().await
 }
 
 async fn first_durable(pending: &mut PendingAppends) -> Result<(), LogError> {

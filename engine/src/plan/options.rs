@@ -145,4 +145,6 @@ pub(crate) struct SinkOptions {
     pub(crate) lanes: Option<LanePlan>,
     /// How long a message may fail while others succeed. Without it, there is no limit.
     pub(crate) dead_letter_after_ms: Option<u64>,
+    /// Set if the sink heals a target that has gone back: how old a loss may be for that to need no decision.
+    pub(crate) heal_within_ms: Option<u64>,
 }

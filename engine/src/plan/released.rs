@@ -22,6 +22,7 @@ const BUFFER_SINK: &str = "buffer_sink_id";
 const CLUSTER_BUFFER: &str = "cluster_buffer";
 const DEAD_LETTER_AFTER: &str = "dead_letter_after";
 const DEAD_LETTER_SINK: &str = "dead_letter_sink_id";
+const HEAL_WITHIN: &str = "heal_within";
 const IDEMPOTENCY: &str = "idempotency";
 const ISOLATES_KEYS: &str = "isolates_keys";
 const KEEP: &str = "keep";
@@ -59,6 +60,7 @@ pub(crate) fn encoded_option_keys(step_type: &str) -> &'static [&'static str] {
         ],
         "sink" => &[
             DEAD_LETTER_AFTER,
+            HEAL_WITHIN,
             LANES,
             ON_TABLE_EVENT,
             RATE_LIMIT,
@@ -269,6 +271,7 @@ fn encode_sink_options(options: &SinkOptions, config: &mut Map<String, Value>) {
         rate_limit,
         lanes,
         dead_letter_after_ms,
+        heal_within_ms,
     } = options;
 
     encode(
@@ -278,6 +281,7 @@ fn encode_sink_options(options: &SinkOptions, config: &mut Map<String, Value>) {
     );
     encode(config, RATE_LIMIT, *rate_limit);
     encode(config, DEAD_LETTER_AFTER, *dead_letter_after_ms);
+    encode(config, HEAL_WITHIN, *heal_within_ms);
     if let Some(LanePlan { count, key }) = lanes {
         encode(config, LANES, Some(count));
         encode(config, SHARD_KEY, Some(key.to_string()));
@@ -305,6 +309,7 @@ fn decode_sink_options(config: &Map<String, Value>, sink: &SinkPlan) -> SinkOpti
             .is_some_and(|policy| policy == "ignore"),
         rate_limit: decode(config, RATE_LIMIT),
         dead_letter_after_ms: decode(config, DEAD_LETTER_AFTER),
+        heal_within_ms: decode(config, HEAL_WITHIN),
         lanes: count.zip(key).map(|(count, key)| LanePlan { count, key }),
     }
 }

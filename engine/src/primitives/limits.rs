@@ -9,6 +9,8 @@ pub struct EngineLimits {
     pub window_records: usize,
     /// Their size in bytes.
     pub window_bytes: usize,
+    /// How often an idle or waiting sink reads its target's offset, in milliseconds.
+    pub offset_check_ms: u64,
     /// The most keys that a sink parks.
     pub parked_keys: usize,
     /// The most rows whose newer messages a resend is compared with. They take about 50 MiB.
@@ -32,6 +34,7 @@ impl Default for EngineLimits {
             lookahead_records: 100_000,
             window_records: 16_384,
             window_bytes: 16 << 20,
+            offset_check_ms: 60_000,
             parked_keys: 1_024,
             // A register holds 64 KiB.
             settled_bytes: 63 << 10,

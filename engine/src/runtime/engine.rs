@@ -484,11 +484,11 @@ impl Engine {
         if let Some(paused) = self.paused().get(&shared.plan.id) {
             Workflow::new(shared.clone()).pause_sinks(paused);
         }
-        if let Some(unhalted) = self
-            .orders_for(&shared.scope)
-            .fallback
-            .and_then(|it| it.unhalted)
-        {
+        let orders = self.orders_for(&shared.scope);
+        if let Some(order) = orders.source {
+            shared.source_mailbox.order.get_or_init(|| order);
+        }
+        if let Some(unhalted) = orders.fallback.and_then(|it| it.unhalted) {
             Workflow::new(shared.clone()).halt_sinks(&unhalted);
         }
         let (dead_letters, workflow) = (

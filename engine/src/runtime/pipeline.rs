@@ -22,6 +22,7 @@ mod reading;
 mod savepoints;
 mod shutdown;
 pub(crate) mod tables;
+pub(crate) mod targets;
 mod workflow;
 
 use std::{
@@ -164,6 +165,7 @@ pub(crate) struct Pipeline {
     /// What earlier runs have parked, by sink. Empty with a ring buffer.
     parked: Vec<ParkingLot>,
     key_history: KeyHistory,
+    healing_steps: Vec<Option<GraphVersions>>,
     replay_tally: Arc<ReplayTally>,
     log: Option<DataLog>,
     source: Option<Arc<dyn SourceFactory>>,

@@ -2,6 +2,7 @@
 //! write.
 
 pub(super) mod graph_versions;
+mod healing_steps;
 mod passed_messages;
 mod restored_state;
 
@@ -99,6 +100,8 @@ pub(crate) struct WorkflowTakeover {
     pub(crate) generation: u64,
     pub(crate) versions: GraphVersions,
     pub(crate) rerouting: Arc<Rerouting>,
+    /// By sink, the versions with which its target is healed.
+    pub(crate) healing_steps: Vec<Option<GraphVersions>>,
     /// Whether to deliver only the buffer's replayed dead letters, because the source still has
     /// everything else.
     pub(crate) only_replays: bool,
@@ -130,6 +133,7 @@ pub(crate) fn in_memory(plan: &ExecutionPlan) -> Result<WorkflowTakeover, StartE
         generation: epoch,
         versions: GraphVersions::new(vec![(0, Arc::new(graph))]),
         rerouting: Arc::default(),
+        healing_steps: Vec::new(),
         only_replays: false,
         replica: None,
     })
@@ -213,6 +217,7 @@ pub(crate) async fn take_over(
         &cursors,
         &recovered.settled,
     );
+    let written = healing_steps::continued(plan, &buffer, &cursors, graphs, fresh);
     let mut key_history = KeyHistory::read(log.log(), &plan.id);
     key_history.adopt_released(plan.released_key_fingerprint(), plan.options.key_settings);
     key_history.continue_with(plan.options.key_settings, &(oldest..end));
@@ -237,6 +242,7 @@ pub(crate) async fn take_over(
             recovered.record(&mut batch);
             key_history.record(&plan.id, &mut batch);
             passed.record(log.log(), plan, &plan.id, &mut batch);
+            written.record(log.log(), &plan.id, &mut batch);
             record_transition(log.log(), &transition, &plan.id, &mut batch);
         }
         record_removals(&transition, &plan.id, &mut batch);
@@ -265,6 +271,7 @@ pub(crate) async fn take_over(
         generation: ownership.map_or(epoch, |ownership| ownership.generation),
         versions,
         rerouting: Arc::new(passed.compile(plan, &transition.graphs)),
+        healing_steps: healing_steps::compiled(&written, plan),
         only_replays: false,
         replica: ownership.map(|ownership| ownership.replica.clone()),
     })
@@ -495,6 +502,7 @@ pub(crate) async fn take_over_orphan(
         generation: epoch,
         versions,
         rerouting: Arc::new(passed.compile(plan, &transition.graphs)),
+        healing_steps: Vec::new(),
         only_replays: orphaned::is_level_delivered(log.log(), scope),
         replica: None,
     })

@@ -33,6 +33,7 @@ pub(crate) struct EditOrders {
     /// The sinks whose backlogs the node discards whenever they are removed.
     pub(crate) droppable: Vec<Text>,
     pub(crate) fallback: Option<Fallback>,
+    pub(crate) source: Option<hermod_model::operations::SourceOrder>,
 }
 
 /// The return of a version whose successor has failed to start.

@@ -10,6 +10,8 @@
 //! | `cursor/{workflow}/{sink}` | register | a sink's cursor ([`super::cursor`]) |
 //! | `settled/{workflow}/{sink}` | register | what a sink has settled ahead of its cursor ([`super::settled`]) |
 //! | `closed/{workflow}/{sink}` | register | end of the buffer when a transactional sink was last closed, until it is reopened ([`crate::buffer::sink_watermark`]) |
+//! | `confirmed/{workflow}/{sink}` | register | the offset that a sink's target is known to have committed ([`crate::buffer::target_offset`]) |
+//! | `written/{workflow}/{part}` | register | the steps with which healing sinks got the retained messages, as JSON ([`crate::buffer::former_steps`]) |
 //! | `graph/{workflow}/{from}/{part}` | register | graph version for messages from this sequence number on |
 //! | `position/{workflow}/{source}` | register | a source's position |
 //! | `position/{workflow}/{source}/{part}` | register | position of one part of a source; the part's name may contain `/` |
@@ -66,7 +68,8 @@ pub(crate) const NODE: &str = "node";
 pub(crate) const BUFFERS: &str = "buffer/";
 
 /// The registers that hold a sink's progress in a buffer, given the scope and the sink.
-pub(crate) const SINK_REGISTERS: [fn(&str, &str) -> String; 8] = [
+pub(crate) const SINK_REGISTERS: [fn(&str, &str) -> String; 9] = [
+    confirmed,
     cursor,
     failure_clocks,
     held_by,
@@ -237,6 +240,14 @@ pub(crate) fn backlog_update(scope: &str) -> String {
 
 pub(crate) fn former_steps(scope: &str) -> String {
     format!("former/{scope}/")
+}
+
+pub(crate) fn written_steps(scope: &str) -> String {
+    format!("written/{scope}/")
+}
+
+pub(crate) fn confirmed(scope: &str, sink: &str) -> String {
+    format!("confirmed/{scope}/{sink}")
 }
 
 pub(crate) fn followed_order(scope: &str) -> String {

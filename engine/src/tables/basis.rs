@@ -125,7 +125,7 @@ fn fingerprint_settings(kind: &str, settings: Map<String, Value>) -> u64 {
     fingerprint(format!("{kind}{settings}").as_bytes())
 }
 
-fn fingerprint_target(sink: &SinkPlan) -> u64 {
+pub(crate) fn fingerprint_target(sink: &SinkPlan) -> u64 {
     let roles = sink.factory.option_roles();
     let mut settings = sink.factory.settings();
     settings.retain(|key, _| !roles.has(key, OptionRole::Operational));

@@ -1,6 +1,5 @@
 //! Notices when a target has lost changes that it had committed (I12).
 
-use hermod_model::operations::DivergenceCause;
 use hermod_sdk::CommittedOffset;
 
 use super::{SaveUrgency, TableTracker, stored::ConfirmedOffset};
@@ -8,9 +7,6 @@ use crate::primitives::clock;
 
 /// Minimum interval at which newer offsets alone cause the status to be stored.
 const OFFSET_SAVE_INTERVAL_MS: i64 = 60_000;
-
-const ROLLED_BACK_REASON: &str = "the target lacks changes that it had committed, so it was \
-     replaced, restored from a backup or failed over; run `hermod verify --repair`";
 
 impl TableTracker {
     /// Records that a sink's target has committed a stream up to `seq`.
@@ -38,6 +34,13 @@ impl TableTracker {
         }
     }
 
+    /// Forgets a sink's offset, because its loss is dealt with.
+    pub(crate) fn forget_committed(&self, sink: &str) {
+        if let Some(offset) = self.lock().sinks.get_mut(sink) {
+            *offset = None;
+        }
+    }
+
     /// Compares the offsets that a sink has found in its target with the one it committed earlier.
     pub(crate) fn check_committed(&self, sink: &str, found: &[CommittedOffset]) {
         let mut state = self.lock();
@@ -52,7 +55,7 @@ impl TableTracker {
             .and_then(|offset| offset.take_if(is_missing))
             .is_some()
         {
-            state.diverge_all(DivergenceCause::Sink, Some(sink), ROLLED_BACK_REASON);
+            state.mark_unknown_loss(sink);
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod copies;
 mod listing;
+mod losses;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -15,6 +16,7 @@ use super::{
     basis::CopyDefinition,
     copy::CopyEvent,
     entry::{DEAD_LETTERS_REASON, RepairProgress, TableEntry},
+    losses::{SinkLosses, TargetLossEvent},
     stored::{ConfirmedOffset, StoredTables, TableRecord},
 };
 use crate::primitives::clock;
@@ -37,7 +39,7 @@ const MARKED_REPAIRED: &str = "a user marked it as repaired";
 #[derive(Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct TrackerState {
-    workflow: String,
+    pub(super) workflow: String,
     stream: String,
     pub(super) tables_max: usize,
     has_reported_limit: bool,
@@ -45,6 +47,8 @@ pub(super) struct TrackerState {
     /// Whether the source lists its tables, as far as this or an earlier run has seen.
     pub(super) is_listed: bool,
     pub(super) sinks: BTreeMap<String, Option<ConfirmedOffset>>,
+    pub(super) losses: BTreeMap<String, SinkLosses>,
+    pub(super) loss_events: Vec<TargetLossEvent>,
     pub(super) definition: CopyDefinition,
     pub(super) unwritten_sinks: BTreeSet<String>,
     pub(super) may_strand_changes: bool,
@@ -84,6 +88,7 @@ impl TrackerState {
     pub(super) fn restore(&mut self, stored: StoredTables) {
         self.is_listed = stored.is_listed;
         self.sinks = stored.sinks;
+        self.losses = stored.losses;
         self.unwritten_sinks = stored.unwritten_sinks;
         self.may_strand_changes = stored.may_strand_changes;
         self.has_moved = stored.stream != self.stream;
@@ -128,6 +133,7 @@ impl TrackerState {
             stream: self.stream.clone(),
             is_listed: self.is_listed,
             sinks: self.sinks.clone(),
+            losses: self.losses.clone(),
             unwritten_sinks: self.unwritten_sinks.clone(),
             may_strand_changes: self.may_strand_changes,
             tables: tables
@@ -190,9 +196,10 @@ impl TrackerState {
         let detail = notice.detail.as_str();
 
         match notice.kind {
-            TableNoticeKind::Diverged if table.is_empty() => {
-                self.diverge_all(cause, sink, detail);
-            }
+            TableNoticeKind::Diverged if table.is_empty() => match sink {
+                Some(sink) if !self.has_captured_tables() => self.mark_unknown_loss(sink),
+                _ => self.diverge_all(cause, sink, detail),
+            },
             TableNoticeKind::Diverged => self.diverge(table, cause, sink, detail),
             TableNoticeKind::Reset => self.begin_repair(table, sink, detail),
             TableNoticeKind::Unverified if table.is_empty() => self.doubt_all(sink, detail),

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     copy::{CopyState, TableCopy},
+    losses::SinkLosses,
     snapshot::{SnapshotStage, TableSnapshot},
 };
 
@@ -32,6 +33,8 @@ pub(super) struct StoredTables {
     pub(super) tables: Vec<(String, TableRecord)>,
     /// The workflow's sinks, and for a database the offset that it is known to have committed.
     pub(super) sinks: BTreeMap<String, Option<ConfirmedOffset>>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) losses: BTreeMap<String, SinkLosses>,
     /// The sinks that have yet to write their first row.
     pub(super) unwritten_sinks: BTreeSet<String>,
     /// Whether acknowledged changes may exist only in that run's buffer, unknown to its successor.

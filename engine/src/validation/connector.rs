@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 use super::{
     delivery::{dead_letter_after, delivery},
     edition::Edition,
+    healing::HealingSettings,
     hidden_errors, keys, lanes, pitfalls,
     short_form::misspelled_setting,
 };
@@ -58,6 +59,7 @@ pub(super) struct ConnectorSettings {
     pub(super) rate_limit: Option<u64>,
     pub(super) lanes: Option<u64>,
     pub(super) dead_letter_after_ms: Option<u64>,
+    pub(super) healing: HealingSettings,
 }
 
 impl ConnectorSettings {
@@ -97,6 +99,7 @@ impl ConnectorSettings {
             rate_limit: section.number("rate_limit", RATE_LIMIT_RANGE, report),
             lanes: section.number("lanes", lanes::COUNT_RANGE, report),
             dead_letter_after_ms: dead_letter_after(section, report),
+            healing: HealingSettings::read(section, report),
         }
     }
 
@@ -111,6 +114,7 @@ impl ConnectorSettings {
         ]
         .into_iter()
         .find_map(|(key, is_set)| is_set.then_some(key))
+        .or(self.healing.first_key())
     }
 }
 

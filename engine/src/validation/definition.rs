@@ -375,31 +375,7 @@ fn used_sinks(
     };
     for declared in sinks {
         if references.contains(declared.id.as_str()) {
-            let lanes = sharding.lanes_of(&declared, edition, report);
-            let dead_letter_after_ms = declared.settings.dead_letter_after_ms;
-            if dead_letter_after_ms.is_some()
-                && declared
-                    .plan
-                    .as_ref()
-                    .is_some_and(|plan| plan.factory.queue().is_some())
-            {
-                report.warn(
-                    format!("{}/dead_letter_after", declared.pointer),
-                    "has no effect on a queue; use `max_receives`",
-                );
-            } else if dead_letter_after_ms.is_some() && lanes.is_none() {
-                let message = "has no effect, because this sink writes all messages in one order";
-                report.warn(format!("{}/dead_letter_after", declared.pointer), message);
-            }
-
-            let options = SinkOptions {
-                ignores_table_events: declared.settings.ignores_table_events == Some(true),
-                rate_limit: declared.settings.rate_limit,
-                dead_letter_after_ms: dead_letter_after_ms
-                    .or(edition.dead_letter_after_ms())
-                    .filter(|_| lanes.is_some()),
-                lanes,
-            };
+            let options = sink_options(&declared, sharding, edition, report);
             used.options.insert(declared.id.as_str().into(), options);
             used.ids.push(Text::from(declared.id));
             used.plans.extend(declared.plan);
@@ -419,6 +395,45 @@ fn used_sinks(
         used.ids.truncate(SinkSet::MAX);
     }
     used
+}
+
+fn sink_options(
+    declared: &DeclaredConnector<SinkPlan>,
+    sharding: &ShardingSettings,
+    edition: Edition,
+    report: &mut ValidationReport,
+) -> SinkOptions {
+    let lanes = sharding.lanes_of(declared, edition, report);
+    let dead_letter_after_ms = declared.settings.dead_letter_after_ms;
+    if dead_letter_after_ms.is_some()
+        && declared
+            .plan
+            .as_ref()
+            .is_some_and(|plan| plan.factory.queue().is_some())
+    {
+        report.warn(
+            format!("{}/dead_letter_after", declared.pointer),
+            "has no effect on a queue; use `max_receives`",
+        );
+    } else if dead_letter_after_ms.is_some() && lanes.is_none() {
+        let message = "has no effect, because this sink writes all messages in one order";
+        report.warn(format!("{}/dead_letter_after", declared.pointer), message);
+    }
+
+    SinkOptions {
+        ignores_table_events: declared.settings.ignores_table_events == Some(true),
+        rate_limit: declared.settings.rate_limit,
+        dead_letter_after_ms: dead_letter_after_ms
+            .or(edition.dead_letter_after_ms())
+            .filter(|_| lanes.is_some()),
+        lanes,
+        heal_within_ms: declared.plan.as_ref().and_then(|plan| {
+            declared
+                .settings
+                .healing
+                .resolve(plan.kind, &declared.pointer, edition, report)
+        }),
+    }
 }
 
 /// Returns the IDs that steps of the given type refer to.

@@ -75,6 +75,11 @@ impl Edition {
         self >= Self(3)
     }
 
+    /// Returns whether a SQL sink heals a target that has gone back, unless it is told not to.
+    pub(super) fn heals_targets(self) -> bool {
+        self >= Self(3)
+    }
+
     /// Moves a bundle's edition into its workflow, where it is stored.
     ///
     /// # Errors

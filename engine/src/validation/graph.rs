@@ -279,7 +279,8 @@ fn reject_misplaced_settings(
         }
         let location = match *key {
             DECODE | "on_oversized" => "next to the source's `config`",
-            ENCODE | "on_table_event" | "rate_limit" | "lanes" => "next to the sink's `config`",
+            ENCODE | "on_table_event" | "on_target_loss" | "heal_within" | "rate_limit"
+            | "lanes" => "next to the sink's `config`",
             _ => "at the workflow level",
         };
         report.error(

@@ -29,11 +29,19 @@ const POLL_SILENCE: Duration = Duration::from_secs(1);
 /// a commit is visible up to 600 ms before it is in the log.
 pub(crate) const NOTICE_DELAY: Duration = Duration::from_secs(4);
 
+const FAILED_REASON: &str = "the workflow has failed, so differences cannot be told from changes that it \
+     has yet to deliver; its status shows the remedy";
+
 /// The workflow whose tables are verified.
 #[async_trait]
 pub trait Pipeline: Send + Sync {
     /// Returns how far a sink has delivered, and whether a table is being snapshotted.
     async fn status(&self, sink: &str, table: &str) -> PipelineStatus;
+
+    /// Returns whether the workflow has failed, as opposed to being on its way to another node.
+    async fn has_failed(&self) -> bool {
+        false
+    }
 
     /// Sends a command to the source, or says why it cannot be executed.
     async fn command(&self, command: SourceCommand) -> Result<(), String>;
@@ -284,8 +292,14 @@ impl Barrier {
                 self.stalled_at.replace(None);
                 return Ok(());
             }
+            if status == PipelineStatus::Unavailable && self.pipeline.has_failed().await {
+                return Err(Interruption::Inconclusive(FAILED_REASON.to_owned()));
+            }
+
+            // A restart is no progress.
             let current = Some(status.progress());
-            if current != progress {
+            if current != progress && (progress.is_none() || status != PipelineStatus::Unavailable)
+            {
                 (progress, progressed) = (current, Instant::now());
             }
             if progress == *self.stalled_at.borrow() || progressed.elapsed() >= self.stall_timeout {

@@ -1,4 +1,4 @@
-//! Rule evaluation for tables whose copies have diverged.
+//! Rule evaluation for tables whose copies have diverged, and for targets that have gone back.
 
 use std::collections::BTreeMap;
 
@@ -10,20 +10,31 @@ use crate::{AlertKind, AlertRules, snapshot::RuleViolation};
 pub struct TableObservation {
     /// By workflow, a phrase such as "table `public.orders` has diverged".
     pub diverged: BTreeMap<String, String>,
+    /// By workflow, what the targets of its sinks have lost.
+    pub target_losses: BTreeMap<String, String>,
 }
 
 impl TableObservation {
     pub(crate) fn evaluate(&self, rules: &AlertRules) -> impl Iterator<Item = RuleViolation> {
-        let kind = AlertKind::TableDiverged;
-        self.diverged.iter().filter_map(move |(workflow, tables)| {
-            rules.enabled_rule(kind)?;
-            Some(RuleViolation {
-                kind,
-                subject: workflow.clone(),
-                text: format!("in workflow `{workflow}`, {tables}"),
-                since_ms: None,
+        let diverged = self
+            .diverged
+            .iter()
+            .map(|entry| (AlertKind::TableDiverged, entry));
+        let losses = self
+            .target_losses
+            .iter()
+            .map(|entry| (AlertKind::TargetLoss, entry));
+        diverged
+            .chain(losses)
+            .filter_map(move |(kind, (workflow, tables))| {
+                rules.enabled_rule(kind)?;
+                Some(RuleViolation {
+                    kind,
+                    subject: workflow.clone(),
+                    text: format!("in workflow `{workflow}`, {tables}"),
+                    since_ms: None,
+                })
             })
-        })
     }
 }
 
@@ -35,7 +46,10 @@ mod tests {
     #[test]
     fn i12_diverged_table_raises_an_alert_by_default() {
         let diverged = [("shop".to_owned(), "table `a` has diverged".to_owned())].into();
-        let tables = TableObservation { diverged };
+        let tables = TableObservation {
+            diverged,
+            ..TableObservation::default()
+        };
         let mut evaluator = AlertEvaluator::default();
         let mut fired_at = |second: u64| -> Vec<String> {
             let snapshot = PlatformSnapshot {

@@ -54,6 +54,10 @@ pub enum HistoryEventKind {
     TableRepaired,
     /// Messages became dead letters at the step `part`. `text` gives the first reason.
     DeadLettered,
+    /// The target of the sink `part` lacks messages that it had committed. `text` says what becomes of them.
+    TargetLoss,
+    /// That target has them again.
+    TargetHealed,
 }
 
 /// An event, either instantaneous or with a duration.
@@ -87,7 +91,7 @@ pub struct HistoryEvent {
     /// The columns that a schema change concerns, as far as they are known.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub columns: Vec<String>,
-    /// Number of messages that became dead letters during the event.
+    /// Number of messages that became dead letters during the event, or that a target has lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub messages: Option<u64>,
     /// The node that previously ran the workflow.

@@ -105,6 +105,7 @@ view! {
         ordered: &'a Value,
         dead_letter_after: &'a Value,
         on_table_event: Option<&'a str>,
+        on_target_loss: Option<&'a str>,
         id_value: Option<&'a Value> = "id",
         config_value: Option<&'a Value> = "config",
         connection_value: Option<&'a Value> = "connection",

@@ -19,6 +19,7 @@ pub mod outcome;
 mod payload;
 mod preview;
 mod push;
+mod remedy;
 mod replica_conflict;
 mod resend_job;
 mod secret_mismatch;
@@ -27,6 +28,7 @@ mod status;
 mod table;
 mod table_status;
 mod tap;
+mod target_loss;
 mod trace;
 
 pub use buffer_group::{
@@ -63,6 +65,7 @@ pub use node::{NodeRemoval, NodeState, NodeStatus, StalledWorkflow, Unreplicated
 pub use payload::{EncodedPayload, PayloadTextEncoding};
 pub use preview::MessagePreview;
 pub use push::{PublishedMessage, SourceAddress, TestMessage};
+pub use remedy::{Remedy, SourceOrder};
 pub use replica_conflict::ReplicaConflict;
 pub use resend_job::{ResendJob, ResendJobRequest, ResendJobState};
 pub use secret_mismatch::SecretMismatch;
@@ -83,6 +86,9 @@ pub use table_status::{
     TableSummary, TableVerification, VerificationVerdict,
 };
 pub use tap::{TapCount, TapEnd, TapPollResponse, TapQuery, TappedMessage};
+pub use target_loss::{
+    HealingObstacle, TargetLoss, TargetLossDecision, TargetLossRequest, TargetLossState,
+};
 pub use trace::{
     TraceError, TraceOutcome, TraceOutput, TraceRequest, TraceStep, WorkflowTraceView,
 };

@@ -76,6 +76,10 @@ impl CompiledAvroSchema {
         encode::encode(&self.types, self.root, document, &Value::Null, out)
     }
 
+    pub(crate) fn check(&self, document: &Value, omitted: &[&str]) -> Result<(), SchemaViolation> {
+        encode::check(&self.types, self.root, document, omitted)
+    }
+
     /// Encodes a document, preferring the union branches that `hints` names.
     pub(crate) fn encode_with_hints(
         &self,

@@ -7,7 +7,9 @@ mod describe;
 
 use std::{collections::HashMap, sync::Arc};
 
-use jsonschema::{PatternOptions, Retrieve, Uri, Validator};
+use jsonschema::{
+    PatternOptions, Retrieve, Uri, ValidationError, Validator, error::ValidationErrorKind,
+};
 use serde_json::Value;
 
 use crate::{
@@ -46,8 +48,18 @@ impl CompiledJsonSchema {
         })
     }
 
-    pub(crate) fn find_violation(&self, document: &Value) -> Option<SchemaViolation> {
-        let error = self.validator.validate(document).err()?;
+    pub(crate) fn find_violation(
+        &self,
+        document: &Value,
+        omitted: &[&str],
+    ) -> Option<SchemaViolation> {
+        let error = if omitted.is_empty() {
+            self.validator.validate(document).err()?
+        } else {
+            self.validator
+                .iter_errors(document)
+                .find(|error| !only_misses(error, omitted))?
+        };
         let mut violation = SchemaViolation::new(describe::violation(&error));
         violation.pointer = error.instance_path().to_string();
         Some(violation)
@@ -57,6 +69,20 @@ impl CompiledJsonSchema {
         containment::breaking_change(self, writer)
             .into_iter()
             .collect()
+    }
+}
+
+/// Returns whether an error is only about the absence of some top-level fields.
+fn only_misses(error: &ValidationError<'_>, omitted: &[&str]) -> bool {
+    match error.kind() {
+        _ if !error.instance_path().as_str().is_empty() => false,
+        ValidationErrorKind::Required { property } => omitted.iter().any(|name| property == name),
+        ValidationErrorKind::AnyOf { context } | ValidationErrorKind::OneOfNotValid { context } => {
+            context
+                .iter()
+                .any(|branch| branch.iter().all(|error| only_misses(error, omitted)))
+        }
+        _ => false,
     }
 }
 

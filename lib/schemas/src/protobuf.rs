@@ -111,6 +111,10 @@ impl CompiledProtobufSchema {
         Ok(())
     }
 
+    pub(crate) fn check(&self, document: &Value, omitted: &[&str]) -> Result<(), SchemaViolation> {
+        encode::partial_message(&self.message, document, 0, omitted).map(drop)
+    }
+
     /// Decodes Protobuf binary data.
     ///
     /// # Errors

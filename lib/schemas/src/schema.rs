@@ -87,10 +87,20 @@ impl Schema {
     /// For Avro and Protobuf, a field that is not in the schema is a violation, because encoding
     /// the document would drop it.
     pub fn find_violation(&self, document: &Value) -> Option<SchemaViolation> {
+        self.find_partial_violation(document, &[])
+    }
+
+    /// Like [`find_violation`](Self::find_violation), for a document that leaves out some top-level
+    /// fields although they have values, as an update does with those that are unchanged.
+    pub fn find_partial_violation(
+        &self,
+        document: &Value,
+        omitted: &[&str],
+    ) -> Option<SchemaViolation> {
         match &self.0 {
-            CompiledSchema::Json(schema) => schema.find_violation(document),
-            CompiledSchema::Avro(schema) => schema.encode(document, &mut Vec::new()).err(),
-            CompiledSchema::Protobuf(schema) => schema.encode(document, &mut Vec::new()).err(),
+            CompiledSchema::Json(schema) => schema.find_violation(document, omitted),
+            CompiledSchema::Avro(schema) => schema.check(document, omitted).err(),
+            CompiledSchema::Protobuf(schema) => schema.check(document, omitted).err(),
         }
     }
 
@@ -104,7 +114,7 @@ impl Schema {
             CompiledSchema::Avro(schema) => schema.encode(document, &mut data)?,
             CompiledSchema::Protobuf(schema) => schema.encode(document, &mut data)?,
             CompiledSchema::Json(schema) => {
-                schema.find_violation(document).map_or(Ok(()), Err)?;
+                schema.find_violation(document, &[]).map_or(Ok(()), Err)?;
                 data = document.to_string().into();
             }
         }
@@ -129,7 +139,7 @@ impl Schema {
                     }
                 })?;
                 schema
-                    .find_violation(document)
+                    .find_violation(document, &[])
                     .map_or_else(|| Ok(document.clone()), Err)
             }
         }

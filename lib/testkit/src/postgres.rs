@@ -214,6 +214,31 @@ impl PostgresTestServer {
         self.launch();
     }
 
+    /// Copies the data directory, with its slots, as a snapshot of the disk would. The server restarts.
+    ///
+    /// # Panics
+    /// If it cannot be copied, or the server fails to start.
+    pub fn back_up(&mut self) {
+        self.replace_dir(&self.daemon.dir().join("backup"), &self.data_dir());
+    }
+
+    /// Restarts the server from the latest [backup](Self::back_up), on the same timeline.
+    ///
+    /// # Panics
+    /// If there is none, or the server fails to start.
+    pub fn restore(&mut self) {
+        self.replace_dir(&self.data_dir(), &self.daemon.dir().join("backup"));
+    }
+
+    fn replace_dir(&mut self, target: &Path, source: &Path) {
+        self.kill();
+        if target.exists() {
+            fs::remove_dir_all(target).expect("failed to remove a data directory");
+        }
+        run_setup_command(Command::new("cp").arg("-a").args([source, target]));
+        self.launch();
+    }
+
     /// Gives a copied data directory its own system identifier, by which clients tell servers apart.
     ///
     /// It is the first field of `pg_control`. `pg_resetwal` then writes a matching checksum and WAL.

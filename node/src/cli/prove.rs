@@ -23,7 +23,8 @@ const AFTER_HELP: &str = "Starts a separate node (webhook to file, acknowledgmen
  per cycle. Every acknowledged\n\
  message must be stored exactly once, and no key may go back to an older value. No dead letter \
  may be lost, and a planned\n\
- restart may fail no request. The faults partition, slow-disk, full-disk and power-loss require root.\n\n\
+ restart may fail no request. A target that is restored from a backup must be healed.\n\
+ The faults partition, slow-disk, full-disk and power-loss require root.\n\n\
  Exit code: 0 if no acknowledged message was lost, altered or reordered within its key; 1 \
  otherwise, or if the test was\n\
  inconclusive.\n\n\
@@ -42,7 +43,7 @@ pub(super) struct ProveArgs {
     #[arg(long, conflicts_with_all = ["connections", "keys", "prove_port"])]
     cluster: bool,
     /// Comma-separated faults to inject into the cluster, or `all` [default:
-    /// kill,pause,wipe,membership,rolling-restart]
+    /// kill,pause,wipe,membership,rolling-restart,restore-target]
     #[arg(long, value_name = "FAULTS", requires = "cluster")]
     faults: Option<String>,
     /// Number of times to kill the node or inject a fault [default: 20; with --cluster, one per

@@ -8,10 +8,10 @@ mod export;
 mod lag;
 mod migrate;
 pub(super) mod preview;
+mod remedy;
 mod rollback;
 mod status;
 mod tables;
-mod unblock;
 mod wait;
 
 pub(super) use change::{base_etag, validate_bundle as validate};
@@ -26,7 +26,7 @@ use hermod_host::{
     error::{CommandError, ProcessExit},
 };
 use hermod_model::{
-    operations::StateName,
+    operations::{StateName, TargetLossDecision},
     resources::{DeletionObstacles, UnpagedList, WorkflowVersionView, WorkflowView},
 };
 use reqwest::Method;
@@ -117,7 +117,13 @@ enum WorkflowCommand {
     Status(StatusSelection),
     /// Send the message that blocks a sink to the dead-letter queue, so that the later ones are
     /// delivered
-    Unblock(unblock::WorkflowUnblockArgs),
+    Unblock(remedy::UnblockArgs),
+    /// Deliver again what a sink's target has lost by going back in time
+    Heal(remedy::SinkRemedyArgs),
+    /// Let a sink go on without what its target has lost, or clear the mark of such a loss
+    AcceptLoss(remedy::SinkRemedyArgs),
+    /// Let a source that has failed with a gap go on at the present, with its tables marked as diverged
+    AcceptGap(remedy::AcceptGapArgs),
     /// Show each table's phase, rows, lag, last schema change, last verification and divergence
     Tables(tables::WorkflowTablesArgs),
     /// Snapshot tables again, which empties them first in most databases, while their changes keep streaming
@@ -241,6 +247,13 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
         WorkflowCommand::ApplyToBacklog(apply) => apply.run(client_args, &client)?,
         WorkflowCommand::Status(selection) => selection.run(client_args, &client)?,
         WorkflowCommand::Unblock(unblock) => unblock.run(client_args, &client)?,
+        WorkflowCommand::Heal(loss) => {
+            loss.decide_loss(client_args, &client, TargetLossDecision::Heal)?;
+        }
+        WorkflowCommand::AcceptLoss(loss) => {
+            loss.decide_loss(client_args, &client, TargetLossDecision::Accept)?;
+        }
+        WorkflowCommand::AcceptGap(gap) => gap.run(client_args, &client)?,
         WorkflowCommand::Tables(tables) => tables.run(client_args, &client)?,
         WorkflowCommand::Snapshot(snapshot) => snapshot.run(client_args, &client)?,
         WorkflowCommand::Wait(wait) => wait.run(client_args, &client)?,

@@ -8,6 +8,7 @@
 mod blocks;
 mod column_types;
 mod comparison;
+mod going_back;
 mod live_readers;
 mod many_tables;
 mod related_tables;
@@ -352,6 +353,15 @@ fn i12_snapshot_in_blocks_is_equal_after_kills() {
         Dialect::Postgres,
         TargetKind::Sql(Dialect::Postgres),
         blocks::run,
+    );
+}
+
+#[test]
+fn i12_going_back_is_equal_or_marked() {
+    sweep_with(
+        Dialect::Postgres,
+        TargetKind::Sql(Dialect::Postgres),
+        going_back::run,
     );
 }
 

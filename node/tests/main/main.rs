@@ -54,6 +54,8 @@ mod from_start;
 #[cfg(test)]
 mod full_disk;
 #[cfg(test)]
+mod going_back;
+#[cfg(test)]
 mod history;
 #[cfg(test)]
 mod http;
@@ -73,6 +75,8 @@ mod leaks;
 mod manual;
 #[cfg(test)]
 mod message_outcomes;
+#[cfg(test)]
+mod mirrors;
 #[cfg(test)]
 mod monitoring;
 mod multiple_sources;

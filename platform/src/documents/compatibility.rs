@@ -45,6 +45,9 @@ pub(crate) const SINK_ORDERS: u32 = 11;
 /// First level at which a group's leader keeps a workflow until it has left the cluster buffer.
 pub(crate) const LEADER_MOVES_OUT: u32 = 11;
 
+/// First level that has the alert and the events about a target's loss.
+pub(crate) const TARGET_LOSSES: u32 = 11;
+
 /// First level that delivers parked messages.
 pub(crate) const PARKING: u32 = 10;
 

@@ -51,6 +51,10 @@ pub(crate) async fn prepare(
     Ok(changes
         .and(remote_buffers::prepare_deletion(context, workflow, discard).await?)
         .delete(running_version::key(workflow), ObjectPrecondition::Any)
+        .delete(
+            hermod_api::platform::source_order::key(workflow),
+            ObjectPrecondition::Any,
+        )
         // I5: the tombstone must cover the workflow's last run.
         .guard(lease_name, lease.epoch)
         .put(

@@ -5,6 +5,7 @@ use hermod_api::platform::{
     extended::{ExtendedSinkState, ExtendedSourceState, ExtendedWorkflowStatus},
 };
 use hermod_engine::{GraphCounts, Workflow, WorkflowRunState};
+use hermod_model::operations::{Remedy, TargetLossState};
 use hermod_sdk::SourceReport;
 use serde_json::{Value, json};
 
@@ -40,7 +41,20 @@ pub(crate) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
     let faults = workflow.faults();
     source.more.cause = faults.source.map(|fault| fault.latest.cause);
     source.more.workflow_cause = faults.workflow.map(|fault| fault.cause);
+    source.more.gap_in = hermod_engine::internal::gap_in(workflow);
+    if source.more.gap_in.is_some() {
+        source.more.remedies = vec![Remedy::Snapshot, Remedy::AcceptGap];
+    }
     status.source = Some(source);
+    status.sinks = sinks(workflow, &engine_status, faults.sinks);
+    status
+}
+
+fn sinks(
+    workflow: &Workflow,
+    engine_status: &hermod_engine::WorkflowRunStatus,
+    faults: Vec<Option<hermod_engine::OngoingFault>>,
+) -> Vec<ExtendedSinkState> {
     let sink_details = workflow.delivered().into_iter().zip(workflow.flows());
     let sink_details = sink_details.zip(workflow.sink_error_kinds());
     let sinks = engine_status.sinks.iter().zip(sink_details);
@@ -65,21 +79,39 @@ pub(crate) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
         sink.more.catch_up_ms = flow.catch_up_ms;
         sink.more.queue = flow.queue;
         sink.more.blocking_seq = flow.blocking_seq;
+        sink.more.target_loss = hermod_engine::internal::target_loss(workflow, &sink.id);
         sink.more.bottleneck = flow.bottleneck;
         sink.more.error_kind = error_kind.map(str::to_owned);
         sink
     });
-    status.sinks = sinks.collect();
-    for (sink, held) in status.sinks.iter_mut().zip(workflow.held_messages()) {
+    let mut sinks: Vec<_> = sinks.collect();
+    for (sink, held) in sinks.iter_mut().zip(workflow.held_messages()) {
         sink.more.held = (held > 0).then_some(held);
     }
-    for (sink, operator) in status.sinks.iter_mut().zip(workflow.operators()) {
+    for (sink, operator) in sinks.iter_mut().zip(workflow.operators()) {
         sink.more.operator = operator;
     }
-    for (sink, fault) in status.sinks.iter_mut().zip(faults.sinks) {
+    for (sink, fault) in sinks.iter_mut().zip(faults) {
         sink.more.cause = fault.map(|fault| fault.latest.cause);
+        sink.more.remedies = remedies(sink);
     }
-    status
+    sinks
+}
+
+fn remedies(sink: &ExtendedSinkState) -> Vec<Remedy> {
+    let loss = sink.more.target_loss.map(|loss| loss.state);
+    if loss == Some(TargetLossState::Waiting) {
+        return vec![Remedy::Heal, Remedy::AcceptLoss];
+    }
+
+    let is_blocked = sink.more.blocking_seq.is_some() && sink.more.operator.is_none();
+    [
+        (Remedy::Unblock, is_blocked),
+        (Remedy::AcceptLoss, loss == Some(TargetLossState::Marked)),
+    ]
+    .into_iter()
+    .filter_map(|(remedy, applies)| applies.then_some(remedy))
+    .collect()
 }
 
 /// Returns the source's own report, if it is not empty.
@@ -149,6 +181,7 @@ pub(crate) fn differs(a: &ExtendedWorkflowStatus, b: &ExtendedWorkflowStatus) ->
                     sink.lagging,
                     sink.more.paused,
                     sink.more.bottleneck.is_some(),
+                    sink.more.target_loss,
                 );
                 (sink.id.clone(), blocked_reason(&sink.trouble), flags)
             })

@@ -13,6 +13,7 @@ use hermod_history::{
     MetricResolution, MetricsTimeSeries, SinkCounterSample, WorkflowCounterSample,
     WorkflowStartRecord,
 };
+use hermod_model::operations::TargetLossState;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -21,7 +22,7 @@ use super::handler::NodeRequestHandler;
 use crate::{
     cluster::rpc::NodeRuntimeRequest,
     context::{PlatformContext, history_store::NodeHistoryRequest},
-    documents::compatibility::{DEAD_LETTER_EVENTS, TABLE_STATUS},
+    documents::compatibility::{DEAD_LETTER_EVENTS, TABLE_STATUS, TARGET_LOSSES},
     scheduler::worker,
 };
 
@@ -177,6 +178,9 @@ impl HistorySampler {
         if compatibility.all_support(TABLE_STATUS) {
             record_table_events(&mut self.recorder, workflow);
         }
+        if compatibility.all_support(TARGET_LOSSES) {
+            record_loss_events(&mut self.recorder, workflow);
+        }
         if compatibility.all_support(DEAD_LETTER_EVENTS)
             && let Some(event) = self.bursts.observe(workflow, sample, now_ms)
         {
@@ -253,6 +257,19 @@ fn record_table_events(recorder: &mut HistoryRecorder, workflow: &Workflow) {
         let mut event = HistoryEvent::at(entry.at_ms, kind).of(workflow.id());
         event.columns = entry.columns;
         recorder.record_event(event.part(&entry.table).with_reason(entry.detail));
+    }
+}
+
+fn record_loss_events(recorder: &mut HistoryRecorder, workflow: &Workflow) {
+    for entry in hermod_engine::internal::take_loss_events(workflow) {
+        let kind = if entry.loss.state == TargetLossState::Healed {
+            HistoryEventKind::TargetHealed
+        } else {
+            HistoryEventKind::TargetLoss
+        };
+        let mut event = HistoryEvent::at(entry.at_ms, kind).of(workflow.id());
+        event.messages = entry.loss.messages;
+        recorder.record_event(event.part(&entry.sink).with_reason(entry.loss.to_string()));
     }
 }
 

@@ -10,6 +10,7 @@ use hermod_api::platform::{
     PAUSED_SINKS_KEY_PREFIX, PlatformError, PlatformErrorKind, SinkControlCommand,
 };
 use hermod_engine::internal::halt_if_superseded;
+use hermod_engine::internal::{LossDecisionError, decide_target_loss};
 use hermod_storage::{
     ObjectKind, ReadConsistency, StoreEvent, StoreObject, internal::backlog_update,
 };
@@ -133,6 +134,16 @@ pub(crate) async fn apply_command(
                 }
             };
             return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
+        }
+        SinkControlCommand::DecideLoss(decision, since_ms) => {
+            let decided = decide_target_loss(&running, sink, *decision, *since_ms).await;
+            return decided.map_err(|error| {
+                let kind = match error {
+                    LossDecisionError::NoLoss => PlatformErrorKind::Conflict,
+                    LossDecisionError::Unsaved(_) => PlatformErrorKind::Unknown,
+                };
+                PlatformError::new(kind, error.to_string())
+            });
         }
         _ => {
             return Err(PlatformError::new(

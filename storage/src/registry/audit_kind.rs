@@ -80,10 +80,12 @@ audit_kinds! {
     SchemaUpdate = "schema.update", Routine;
     SettingDelete = "setting.delete", Routine;
     SettingUpdate = "setting.update", Routine;
+    SinkAcceptLoss = "sink.accept_loss", Incident;
     SinkCreate = "sink.create", Routine;
     SinkDeadLetter = "sink.dead_letter", Incident;
     SinkDelete = "sink.delete", Routine;
     SinkDiscover = "sink.discover", Routine;
+    SinkHeal = "sink.heal", Incident;
     SinkImport = "sink.import", Routine;
     SinkPause = "sink.pause", Incident;
     SinkResume = "sink.resume", Incident;
@@ -124,6 +126,7 @@ audit_kinds! {
     WorkerDrain = "worker.drain", Incident;
     WorkerRegister = "worker.register", Routine;
     WorkerResume = "worker.resume", Routine;
+    WorkflowAcceptGap = "workflow.accept_gap", Incident;
     WorkflowCreate = "workflow.create", Routine;
     WorkflowDelete = "workflow.delete", Routine;
     WorkflowDrain = "workflow.drain", Incident;

@@ -1,8 +1,9 @@
 // What the server says that an action will do.
 import { keepPreviousData, queryOptions } from "@tanstack/react-query";
 import { api, csrfHeader, data, rawBody, type Schemas } from "./client";
+import type { Remedy } from "./remedies";
 
-export type PreviewedAction = "snapshot" | "resend" | "skip" | "repair" | "delete" | "apply_to_backlog";
+export type PreviewedAction = Remedy | "resend" | "skip" | "repair" | "delete" | "apply_to_backlog";
 export type EditPlan = Schemas["EditPlan"];
 
 /** What a user wants to become of the backlog when a version is saved. */

@@ -91,6 +91,14 @@ export function failureHealth(sinceMs: number | undefined, nowMs: number): Healt
 /** The number of tables whose copies may differ from the source. */
 export const divergedTables = (status: Status | null | undefined) => status?.source?.tables?.diverged ?? 0;
 
+/** The sinks whose target has a loss that a user has yet to heal or accept (I17). */
+export const sinksWithLoss = (status: Status | null | undefined) =>
+  status?.sinks.filter(({ target_loss: loss }) => loss?.state === "waiting" || loss?.state === "marked") ??
+  [];
+
+const hasDiverged = (status: Status | null | undefined) =>
+  divergedTables(status) > 0 || sinksWithLoss(status).length > 0;
+
 /** Whether the oldest undelivered message is older than the lag limit. */
 export const isBehind = (status: Status | null | undefined) => status?.source?.lag?.behind === true;
 
@@ -111,7 +119,7 @@ export function healthOf(input: HealthInput): Health {
   const hasPendingVersion = input.status?.source?.pending_version != null;
   if (health === "starting" && hasPendingVersion) return "degraded";
   if (health !== "running" && health !== "idle" && health !== "completed") return health;
-  if (divergedTables(input.status) > 0) return "diverged";
+  if (hasDiverged(input.status)) return "diverged";
   if (isBehind(input.status)) return "behind";
   return hasPendingVersion || openDeadLetters(input.status) > 0 ? "degraded" : health;
 }
@@ -119,7 +127,7 @@ export function healthOf(input: HealthInput): Health {
 /** Whether a user should look at a workflow. Dead letters and diverged tables count even while it is stopped. */
 export function needsAttention(health: Health, status: Status | null | undefined): boolean {
   const isUrgent = HEALTH_STYLES[health].urgency >= HEALTH_STYLES.degraded.urgency;
-  return isUrgent || isBehind(status) || openDeadLetters(status) > 0 || divergedTables(status) > 0;
+  return isUrgent || isBehind(status) || openDeadLetters(status) > 0 || hasDiverged(status);
 }
 
 /** Whether messages flow, regardless of what became of earlier ones. */

@@ -5,6 +5,7 @@ import {
   deliveryHealth,
   healthOf,
   openDeadLetters,
+  sinksWithLoss,
   waitingMessages,
   type HealthInput,
   type Health,
@@ -29,7 +30,12 @@ export const HEALTH_LABELS: Readonly<Record<Health, string>> = text.labels;
  */
 export function summarize(input: HealthInput): StatusSummary {
   const kind = healthOf(input);
-  const parts = [describePendingVersion(input.status), describeDivergence(input.status), detail(kind, input)];
+  const parts = [
+    describePendingVersion(input.status),
+    describeDivergence(input.status),
+    describeLosses(input),
+    detail(kind, input),
+  ];
   return { health: kind, label: HEALTH_LABELS[kind], detail: parts.filter(Boolean).join("; ") };
 }
 
@@ -43,6 +49,12 @@ function describePendingVersion(status: Status | null | undefined): string {
 function describeDivergence(status: Status | null | undefined): string {
   const tables = status?.source?.tables;
   return tables?.diverged ? text.diverged(tables.diverged_names ?? [], tables.diverged) : "";
+}
+
+/** Names the sinks whose loss is marked. One that waits is described as a failure. */
+function describeLosses({ status, nameOf }: HealthInput): string {
+  const marked = sinksWithLoss(status).filter((sink) => sink.blocked == null);
+  return marked.map(({ id }) => text.targetLoss(text.quoted(nameOf?.("sink", id) ?? id))).join("; ");
 }
 
 /** Describes the backlog. Empty if no sink has reported its cursor. */

@@ -54,6 +54,7 @@ export const alertsText = {
       buffer_under_replicated: "Cluster buffer under-replicated",
       orphaned_backlog: "Backlog left on another node",
       table_diverged: "Table diverged",
+      target_loss: "Target lost messages",
       clock_skew: "Clock skew between nodes",
       replica_conflict: "Replica conflict",
       slow_disk: "Slow disk",

@@ -25,6 +25,10 @@ export const deliveryText = {
   table: "How to handle a source TRUNCATE that the sink cannot apply.",
   lanes: "The most requests in flight. Defaults to the workflow's setting. Not all connectors support it.",
   deadLetterAfter: "How long a message may fail while others succeed, or `never`. Edition 2 has `1h`.",
+  targetLoss: "What to do when the target goes back in time. Edition 3 heals it, and earlier ones mark it.",
+  targetMark: "Report the loss, and go on.",
+  targetHeal: "Deliver the lost messages again, if the workflow keeps them.",
+  healWithin: "How old a loss may be to be healed without a decision.",
   ordered:
     "Whether messages must stay in order. If not, an HTTP sink sends them concurrently from edition 2 on.",
 } as const;

@@ -27,6 +27,8 @@ export const EVENT_STYLES: Readonly<Record<Kind, { readonly shape: string; reado
   schema_changed: { shape: "✎", color: "blue" },
   table_diverged: { shape: "≠", color: "red" },
   table_repaired: { shape: "✓", color: "teal" },
+  target_loss: { shape: "≠", color: "red" },
+  target_healed: { shape: "✓", color: "teal" },
   dead_lettered: { shape: "✕", color: "yellow" },
 };
 
@@ -35,6 +37,7 @@ const AUDIT_VERBS: Readonly<Record<string, string>> = {
   "workflow.migrate": "migrated the buffer of",
   "workflow.drain": "started draining",
   "workflow.snapshot": "requested a snapshot for",
+  "workflow.accept_gap": "accepted a gap in",
   "workflow.wait": "waited for the sinks of",
   "workflow.mark_repaired": "marked tables as repaired in",
   "workflow.verify": "started a verification of",
@@ -47,6 +50,8 @@ const AUDIT_VERBS: Readonly<Record<string, string>> = {
   "sink.pause": "paused sink",
   "sink.resume": "resumed sink",
   "sink.dead_letter": "dead-lettered the blocking message of sink",
+  "sink.heal": "healed the target of sink",
+  "sink.accept_loss": "accepted the loss of sink",
   "sink.skip": "skipped the backlog of sink",
   "sink.delete": "deleted sink",
   "source.delete": "deleted source",
@@ -148,6 +153,9 @@ export function describeEvent(
       return `Table ${part}${workflowSuffix} diverged${reasonSuffix}`;
     case "table_repaired":
       return `Table ${part}${workflowSuffix} no longer diverged${reasonSuffix}`;
+    case "target_loss":
+    case "target_healed":
+      return `Sink ${part}${workflowSuffix}${reasonSuffix}`;
     case "dead_lettered":
       return `${plural(event.messages ?? 0, "message")}${workflowSuffix} sent to the dead-letter queue${reasonSuffix}`;
   }

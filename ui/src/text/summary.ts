@@ -21,6 +21,7 @@ export const summaryText = {
     unknown: "Unknown",
   },
   backlog: (count: number) => (count > 0 ? `${messages(count)} pending` : "no backlog"),
+  targetLoss: (sink: string) => `the target of ${sink} has lost messages`,
   diverged: (names: readonly string[], count: number) => {
     const more = count > names.length ? ` and ${count - names.length} more` : "";
     const tables = `${names.map((name) => `\`${name}\``).join(", ")}${more}`;

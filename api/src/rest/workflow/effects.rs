@@ -1,16 +1,19 @@
 //! Says what an action on a workflow would do, from the capabilities of its sources and sinks.
 
+mod remedies;
+
 use std::{sync::Arc, time::Duration};
 
 use hermod_engine::{BufferPlan, SinkPlan, WorkflowPlan};
 use hermod_model::{
     document::BundleRef,
+    operations::{Remedy, TargetLossState},
     resources::{ActionEffect, ActionPreview, EditRequest},
 };
 use hermod_sdk::{DeliveryGuarantee, SourceContext, SourceOpener, TableEventKind};
 use serde_json::Value;
 
-use super::edit::PlannedEdit;
+use super::{edit::PlannedEdit, source_control::failed_status};
 use crate::{
     http::problem::HttpProblem,
     platform::{WorkflowState, extended::ExtendedWorkflowStatus},
@@ -31,6 +34,10 @@ pub(crate) const ACTION: QueryParameter = QueryParameter {
         "repair",
         "delete",
         "apply_to_backlog",
+        "accept_gap",
+        "heal",
+        "accept_loss",
+        "unblock",
     ]),
     summary: "The action",
     is_required: true,
@@ -64,8 +71,12 @@ pub(crate) async fn preview(
         }
         "apply_to_backlog" => apply_to_backlog(&context, id, &facts.bundle).await,
         "repair" => facts.repair(),
+        "accept_gap" => remedies::accept_gap(failed_status(&context, id).await.as_ref()),
+        "snapshot" if facts.is_running() || facts.has_failed() => facts.snapshot(),
         _ if !facts.is_running() => ActionPreview::refused(NOT_RUNNING),
-        "snapshot" => facts.snapshot(),
+        "heal" => remedies::of_sinks(facts.status.as_ref(), Remedy::Heal),
+        "accept_loss" => remedies::of_sinks(facts.status.as_ref(), Remedy::AcceptLoss),
+        "unblock" => remedies::of_sinks(facts.status.as_ref(), Remedy::Unblock),
         "resend" => facts.resend(),
         _ => facts.skip(),
     };
@@ -122,13 +133,21 @@ struct WorkflowFacts {
 
 impl WorkflowFacts {
     fn snapshot(&self) -> ActionPreview {
-        if !self.has_tables() {
-            return ActionPreview::refused("The workflow's source has no tables to read again.");
-        }
-
-        let source = ActionEffect::of_workflow(
-            "The source reads every row of the tables again, while their changes keep streaming.",
-        );
+        let source = match self
+            .status
+            .as_ref()
+            .and_then(ExtendedWorkflowStatus::gap_in)
+        {
+            Some(source) => remedies::skip_gap(source, "reads every row of its tables again"),
+            None if self.has_tables() => ActionEffect::of_workflow(
+                "The source reads every row of the tables again, while their changes keep streaming.",
+            ),
+            None => {
+                return ActionPreview::refused(
+                    "The workflow's source has no tables to read again.",
+                );
+            }
+        };
         ActionPreview::of(
             [source]
                 .into_iter()
@@ -203,6 +222,16 @@ impl WorkflowFacts {
             );
             effects.push(ActionEffect::of_sink(&sink.id, &lost).destructive());
 
+            let loss_state = sink.more.target_loss.map(|loss| loss.state);
+            if matches!(
+                loss_state,
+                Some(TargetLossState::Waiting | TargetLossState::Healing)
+            ) {
+                effects.push(
+                    ActionEffect::of_sink(&sink.id, "also gives up what its target has lost.")
+                        .destructive(),
+                );
+            }
             if self.has_tables() && sink.backlog > 0 {
                 effects.push(ActionEffect::of_sink(
                     &sink.id,
@@ -285,6 +314,12 @@ impl WorkflowFacts {
                 WorkflowState::Probing | WorkflowState::Running | WorkflowState::Draining
             )
         })
+    }
+
+    fn has_failed(&self) -> bool {
+        self.status
+            .as_ref()
+            .is_some_and(|status| status.state == WorkflowState::Failed)
     }
 
     fn has_tables(&self) -> bool {

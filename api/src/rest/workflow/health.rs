@@ -59,7 +59,7 @@ impl WorkflowHealth {
         };
 
         match health {
-            Self::Running | Self::Completed if has_diverged_tables(status) => Self::Diverged,
+            Self::Running | Self::Completed if has_diverged(status) => Self::Diverged,
             Self::Running | Self::Completed if has_dead_letters(status) => Self::Degraded,
             Self::Running | Self::Starting if has_pending_version(status) => Self::Degraded,
             _ => health,
@@ -109,7 +109,7 @@ impl WorkflowHealth {
     pub(super) fn needs_attention(self, status: Option<&ExtendedWorkflowStatus>) -> bool {
         self <= Self::Degraded
             || status.is_some_and(|status| {
-                has_dead_letters(status) || has_diverged_tables(status) || status.is_behind()
+                has_dead_letters(status) || has_diverged(status) || status.is_behind()
             })
     }
 
@@ -139,10 +139,10 @@ fn has_pending_version(status: &ExtendedWorkflowStatus) -> bool {
     source.is_some_and(|source| source.more.pending_version.is_some())
 }
 
-fn has_diverged_tables(status: &ExtendedWorkflowStatus) -> bool {
+fn has_diverged(status: &ExtendedWorkflowStatus) -> bool {
     let source = status.source.as_ref();
     let tables = source.and_then(|source| source.more.tables.as_ref());
-    tables.is_some_and(|tables| tables.diverged > 0)
+    tables.is_some_and(|tables| tables.diverged > 0) || status.open_target_losses().next().is_some()
 }
 
 #[cfg(test)]

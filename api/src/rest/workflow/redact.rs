@@ -265,7 +265,10 @@ impl Redact for HistoryEvent {
     fn summarize(&mut self) {
         match self.kind {
             // The text of these is one of a few constants.
-            HistoryEventKind::NodeAway | HistoryEventKind::TableRepaired => {}
+            HistoryEventKind::NodeAway
+            | HistoryEventKind::TableRepaired
+            | HistoryEventKind::TargetLoss
+            | HistoryEventKind::TargetHealed => {}
             HistoryEventKind::SchemaChanged => self.text = describe_schema_change(&self.columns),
             HistoryEventKind::TableDiverged | HistoryEventKind::DeadLettered => self.text.clear(),
             _ if self.text.is_empty() => {}
@@ -299,6 +302,7 @@ fn alert_summary(
             | AlertKind::StoreClock
             | AlertKind::ReplicaConflict
             | AlertKind::OrphanedBacklog
+            | AlertKind::TargetLoss
             | AlertKind::TableDiverged,
         ) => return None,
         Some(AlertKind::WorkflowFailed) => format!("workflow `{workflow}` has failed: {summary}"),

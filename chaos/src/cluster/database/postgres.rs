@@ -16,7 +16,7 @@ use std::{
 use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
 
-use super::SinkDatabase;
+use super::{RESTORE_OFFSET, SinkDatabase};
 use crate::cluster::process::{self, ChildServer};
 
 const START_TIMEOUT: Duration = Duration::from_mins(1);
@@ -158,6 +158,13 @@ impl SinkDatabase for PostgresDatabase {
         let seconds = duration.as_secs_f64();
         let lock = format!("BEGIN; LOCK pushed IN SHARE MODE; SELECT pg_sleep({seconds}); COMMIT;");
         self.sql(&lock).map(drop)
+    }
+
+    fn restore(&self) -> anyhow::Result<()> {
+        self.sql(&format!(
+            "BEGIN; {RESTORE_OFFSET}; DELETE FROM pushed WHERE seq > (SELECT max(last_row) FROM backup); COMMIT;"
+        ))
+        .map(drop)
     }
 
     fn sql(&self, statements: &str) -> anyhow::Result<String> {

@@ -11,7 +11,7 @@ use sqlx::{
     sqlite::{SqliteConnectOptions, SqliteJournalMode, SqliteRow},
 };
 
-use super::{OUTPUT_TABLES, SinkDatabase};
+use super::{OUTPUT_TABLES, RESTORE_OFFSET, SinkDatabase};
 use crate::cluster::OPERATION_TIMEOUT;
 
 const TABLES: &str = r#"
@@ -93,6 +93,14 @@ impl SinkDatabase for SqliteDatabase {
 
     fn block_writes(&self, duration: Duration) -> anyhow::Result<()> {
         self.execute("BEGIN IMMEDIATE", duration).map(drop)
+    }
+
+    fn restore(&self) -> anyhow::Result<()> {
+        self.sql(&format!(
+            "BEGIN IMMEDIATE; {RESTORE_OFFSET}; DELETE FROM pushed WHERE rowid > (SELECT max(last_row) FROM backup);
+            DELETE FROM token_history WHERE workflow = 'pushed' AND last_row > (SELECT max(last_row) FROM backup); COMMIT"
+        ))
+        .map(drop)
     }
 
     fn sql(&self, statements: &str) -> anyhow::Result<String> {

@@ -7,9 +7,10 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use rustix::process::Signal;
+use serde_json::Value;
 
 use super::{RoundRunner, Victim};
-use crate::cluster::{FaultKind, nemesis::RoundPlan, network::PartitionKind};
+use crate::cluster::{ChaosCluster, FaultKind, nemesis::RoundPlan, network::PartitionKind};
 
 /// How long a fault lasts beyond the lease TTL, so that takeover has happened before the node
 /// returns.
@@ -67,6 +68,7 @@ impl RoundRunner<'_> {
             FaultKind::PowerLoss => self.cut_power(),
             FaultKind::Membership => self.replace_member(round, node),
             FaultKind::RollingRestart => self.restart_each_node(node),
+            FaultKind::RestoreTarget => self.restore_target(round),
             FaultKind::SlowSync
             | FaultKind::SlowSyncAll
             | FaultKind::StalledSyncAll
@@ -126,6 +128,43 @@ impl RoundRunner<'_> {
         self.cluster.start_node(node)?;
         self.cluster.nodes[node].wait_ready()?;
         self.cluster.network.heal(node)
+    }
+
+    /// The final comparison shows whether the healing was exact.
+    fn restore_target(&mut self, round: RoundPlan) -> anyhow::Result<()> {
+        let database = self.cluster.database.clone();
+        let loss = |cluster: &ChaosCluster| -> anyhow::Result<Value> {
+            let status = cluster
+                .balanced_client()
+                .get("/api/workflows/pushed/status")?;
+            let mut sinks = status["sinks"].as_array().into_iter().flatten();
+            let sink = sinks
+                .find(|sink| sink["id"] == "pushed")
+                .context("the sink has no status")?;
+            Ok(sink["target_loss"].clone())
+        };
+        let earlier = self.cluster.retry("the workflow has no status", loss)?;
+
+        database.back_up()?;
+        sleep(round.extra_duration);
+        self.cluster.retry("nothing was written after the backup", |_| {
+            let newer = database.sql("SELECT 1 FROM pushed_in_commit_order WHERE seq > (SELECT max(last_row) FROM backup) LIMIT 1")?;
+            ensure!(!newer.is_empty(), "the table is as in the backup");
+            Ok(())
+        })?;
+        database.restore()?;
+
+        let healed = self.cluster.retry("the target was not healed", |cluster| {
+            let loss = loss(cluster)?;
+            ensure!(
+                loss["state"] == "healed" && loss["since_ms"] != earlier["since_ms"],
+                "its loss is {loss}"
+            );
+            Ok(loss["messages"].as_u64().unwrap_or(0))
+        })?;
+        eprintln!("the target went back by {healed} messages, and was healed");
+        self.measurements.healed += healed;
+        Ok(())
     }
 
     fn outlast_lease(&self, round: RoundPlan) {

@@ -19,9 +19,9 @@ use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
-    DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
-    SinkDurability, Source, SourceCapabilities, SourceCommand, SourceConnector, SourceContext,
-    SourceReport, TableNotice,
+    DeliveryGuarantee, ErrorKind, GapRemedy, Message, Position, PreflightFinding, ReadLimit,
+    ReadOutcome, SinkDurability, Source, SourceCapabilities, SourceCommand, SourceConnector,
+    SourceContext, SourceReport, TableNotice,
     internal::{InputLocator, InputPattern},
 };
 
@@ -123,6 +123,26 @@ impl Source for MongodbSource {
     }
 }
 
+impl MongodbSource {
+    async fn start(
+        config: MongodbSourceConfig,
+        position: Option<Position>,
+        cx: &SourceContext,
+        remedy: Option<GapRemedy>,
+    ) -> Result<Self, ConnectorError> {
+        let stored = position.map(|position| position.decode::<MongodbPosition>());
+        let status = SharedSourceStatus::new(&config);
+        let reader =
+            MongodbReader::open(config, stored.transpose()?, status.clone(), remedy).await?;
+        Ok(Self {
+            state: ReaderState::Idle(Box::new(reader)),
+            status,
+            generation: cx.generation,
+            position_every_message: true,
+        })
+    }
+}
+
 #[async_trait]
 impl SourceConnector for MongodbSource {
     const SPEC: ConnectorSpec = ConnectorSpec {
@@ -146,19 +166,22 @@ impl SourceConnector for MongodbSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let stored = position.map(|position| position.decode::<MongodbPosition>());
-        let status = SharedSourceStatus::new(&config);
-        let reader = MongodbReader::open(config, stored.transpose()?, status.clone()).await?;
-        Ok(Self {
-            state: ReaderState::Idle(Box::new(reader)),
-            status,
-            generation: cx.generation,
-            position_every_message: true,
-        })
+        Self::start(config, position, &cx, None).await
+    }
+
+    async fn open_after_gap(
+        config: Self::Config,
+        position: Option<Position>,
+        cx: SourceContext,
+        remedy: GapRemedy,
+    ) -> Result<Self, ConnectorError> {
+        Self::start(config, position, &cx, Some(remedy)).await
     }
 
     fn terms(config: &Self::Config) -> SourceCapabilities {
-        SourceCapabilities::of(&Self::SPEC).bounded(config.snapshot == MongodbSnapshot::Only)
+        SourceCapabilities::of(&Self::SPEC)
+            .bounded(config.snapshot == MongodbSnapshot::Only)
+            .with_gap_recovery()
     }
 
     fn input_pattern(config: &Self::Config) -> Option<InputLocator> {

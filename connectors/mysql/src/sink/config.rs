@@ -11,7 +11,8 @@ use hermod_connectors_sql::{
     name::TableNameTemplate,
     sink::{
         SqlApplyMode, SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
-        config::{SqlDialect, SqlWriteSettings, infer_columns_edition},
+        SqlWiderKey,
+        config::{SqlDialect, SqlWriteSettings, infer_columns_edition, wider_key_edition},
         history::check_history,
     },
 };
@@ -143,6 +144,13 @@ pub struct MysqlOptions {
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub merge_tables: bool,
+    /// What to do if a table's key has more columns than its source's, as when it is partitioned, and the
+    /// source sends no old rows: `refuse` the table, `warn`, or find rows by the `source_key` if that is unique
+    /// in the table. `refuse` by default since edition 3, and `warn` before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true, "x-edition" = wider_key_edition()))]
+    #[schemars(extend("x-role" = ["operational"]))]
+    pub on_wider_key: Option<SqlWiderKey>,
     /// How to handle deletes: `delete` removes the row, `ignore` keeps it, and `mark` sets its
     /// `_deleted` column to true. Truncates are applied only with `delete`.
     #[serde(default)]
@@ -214,6 +222,7 @@ impl MysqlOptions {
             on_unsupported_value: SqlUnsupportedValue::default(),
             has_value_policy: false,
             merge_tables: false,
+            on_wider_key: None,
             on_delete: SqlDelete::default(),
             apply_as: None,
             history: None,
@@ -262,6 +271,7 @@ impl MysqlOptions {
             rounds_file_times: !self.has_value_policy
                 && self.on_unsupported_value == SqlUnsupportedValue::Reject,
             merge_tables: self.merge_tables,
+            on_wider_key: self.on_wider_key.unwrap_or_default(),
             dialect: SqlDialect::Mysql,
             on_delete: self.on_delete,
             apply_as: self.apply_as,

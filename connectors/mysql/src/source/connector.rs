@@ -10,9 +10,9 @@ use hermod_connectors_sql::{
 };
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
-    DeliveryGuarantee, Message, Position, PreflightFinding, ReadLimit, ReadOutcome, SinkDurability,
-    Source, SourceCapabilities, SourceCommand, SourceConnector, SourceContext, SourceReport,
-    TableNotice,
+    DeliveryGuarantee, GapRemedy, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
+    SinkDurability, Source, SourceCapabilities, SourceCommand, SourceConnector, SourceContext,
+    SourceReport, TableNotice,
     internal::{InputLocator, InputPattern, MessageSizeLimit},
 };
 
@@ -86,6 +86,28 @@ impl Source for MysqlCdcSource {
     }
 }
 
+impl MysqlCdcSource {
+    async fn start(
+        mut config: MysqlCdcConfig,
+        position: Option<Position>,
+        cx: SourceContext,
+        remedy: Option<GapRemedy>,
+    ) -> Result<Self, ConnectorError> {
+        config.size_limit = MessageSizeLimit::current();
+        let unverified = UnverifiedTables::default();
+        let mode = if config.snapshot == MysqlSnapshot::Only {
+            let stored = position.map(|position| position.decode()).transpose()?;
+            let source = only::open(connect_for_copy(&config).await, stored, cx.generation)?;
+            CaptureMode::SnapshotOnly(Box::new(source))
+        } else {
+            let source =
+                MysqlChangeSource::open(config, position, &cx, unverified.clone(), remedy).await?;
+            CaptureMode::Changes(Box::new(source))
+        };
+        Ok(Self { mode, unverified })
+    }
+}
+
 #[async_trait]
 impl SourceConnector for MysqlCdcSource {
     const SPEC: ConnectorSpec = ConnectorSpec {
@@ -104,21 +126,20 @@ impl SourceConnector for MysqlCdcSource {
     type At = MysqlCdcPosition;
 
     async fn open(
-        mut config: Self::Config,
+        config: Self::Config,
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        config.size_limit = MessageSizeLimit::current();
-        let unverified = UnverifiedTables::default();
-        let mode = if config.snapshot == MysqlSnapshot::Only {
-            let stored = position.map(|position| position.decode()).transpose()?;
-            let source = only::open(connect_for_copy(&config).await, stored, cx.generation)?;
-            CaptureMode::SnapshotOnly(Box::new(source))
-        } else {
-            let source = MysqlChangeSource::open(config, position, &cx, unverified.clone()).await?;
-            CaptureMode::Changes(Box::new(source))
-        };
-        Ok(Self { mode, unverified })
+        Self::start(config, position, cx, None).await
+    }
+
+    async fn open_after_gap(
+        config: Self::Config,
+        position: Option<Position>,
+        cx: SourceContext,
+        remedy: GapRemedy,
+    ) -> Result<Self, ConnectorError> {
+        Self::start(config, position, cx, Some(remedy)).await
     }
 
     fn input_pattern(config: &Self::Config) -> Option<InputLocator> {
@@ -154,7 +175,9 @@ impl SourceConnector for MysqlCdcSource {
         if config.snapshot == MysqlSnapshot::Only {
             return SourceCapabilities::of(&Self::SPEC).bounded(true);
         }
-        SourceCapabilities::of(&Self::SPEC).with_transactions()
+        SourceCapabilities::of(&Self::SPEC)
+            .with_transactions()
+            .with_gap_recovery()
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {

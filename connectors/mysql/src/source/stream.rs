@@ -6,6 +6,7 @@
 
 mod decoder;
 mod failover;
+mod gap;
 pub(crate) mod replica;
 mod statement;
 pub(crate) mod task;

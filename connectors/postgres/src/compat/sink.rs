@@ -12,7 +12,7 @@ use hermod_connectors_sql::{
 use hermod_sdk::{
     Batch, BlockStream, BlockWriteResult, CommittedOffset, ConfigProblems, ConnectorConfig,
     ConnectorError, ConnectorSpec, Message, OutputFormat, ReadBack, Secret, Sink, SinkCapabilities,
-    SinkConnector, SinkContext, SinkWriteResult, TargetRowId,
+    SinkConnector, SinkContext, SinkHost, SinkWriteResult, TargetRowId,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -176,6 +176,7 @@ impl From<PostgresSinkConfig> for PostgresOptions {
             apply_as: None,
             warn_skipped_triggers: None,
             merge_tables: false,
+            on_wider_key: None,
             on_delete: SqlDelete::default(),
             history: None,
             format: config.format,
@@ -251,7 +252,17 @@ impl SinkConnector for PostgresSink {
     type Config = PostgresSinkConfig;
 
     async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        PostgresTable::open(config.into(), cx).await.map(Self)
+        Self::open_in(config, cx, &SinkHost::default()).await
+    }
+
+    async fn open_in(
+        config: Self::Config,
+        cx: SinkContext,
+        host: &SinkHost,
+    ) -> Result<Self, ConnectorError> {
+        PostgresTable::open_in(config.into(), cx, host)
+            .await
+            .map(Self)
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

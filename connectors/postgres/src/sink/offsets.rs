@@ -36,34 +36,38 @@ pub(crate) struct PgOffsetStatements {
 pub(super) struct OffsetAdvance<'a> {
     key: [&'a str; 3],
     epoch: i64,
-    first: i64,
+    confirmed: i64,
     last: i64,
     position: Option<Vec<u8>>,
 }
 
 impl<'a> OffsetAdvance<'a> {
-    pub(super) fn new(cx: &'a SinkContext, batch: &'a Batch) -> Result<Self, ConnectorError> {
+    pub(super) fn new(
+        cx: &'a SinkContext,
+        batch: &'a Batch,
+        confirmed: u64,
+    ) -> Result<Self, ConnectorError> {
         let token = &batch.token;
         Ok(Self {
             key: [&cx.workflow, &cx.sink, &token.stream],
             epoch: to_db_integer(token.epoch)?,
-            first: to_db_integer(batch.records[0].seq)?,
+            confirmed: to_db_integer(confirmed)?,
             last: to_db_integer(token.last)?,
             position: token.position.as_ref().map(Position::to_bytes),
         })
     }
 
     /// Returns the statement, which ends with its condition, and takes the [`values`](Self::values)
-    /// from `first_parameter` on. I5: it matches no row if this writer is fenced, or if the offset
-    /// has reached the batch.
+    /// from `first_parameter` on. It matches no row if this writer is fenced (I5), or if the offset
+    /// is not the one that it continues (I17).
     pub(super) fn sql(table: &str, first_parameter: usize) -> String {
-        let [workflow, sink, stream, epoch, first, last, position] =
+        let [workflow, sink, stream, epoch, confirmed, last, position] =
             std::array::from_fn(|index| format!("${}", first_parameter + index));
         format!(
             "UPDATE {table} SET epoch = {epoch}, sequence = GREATEST(sequence, {last}), \
              position = COALESCE({position}, position), updated_at = now() \
              WHERE workflow = {workflow} AND sink = {sink} AND stream = {stream} \
-             AND epoch <= {epoch} AND COALESCE(sequence, -1) < {first}"
+             AND epoch <= {epoch} AND sequence = {confirmed}"
         )
     }
 
@@ -74,7 +78,7 @@ impl<'a> OffsetAdvance<'a> {
             sink,
             stream,
             &self.epoch,
-            &self.first,
+            &self.confirmed,
             &self.last,
             &self.position,
         ]
@@ -153,16 +157,13 @@ impl PgOffsetStatements {
         check_epoch(row.as_ref(), stream, batch.token.epoch)
     }
 
-    /// Returns a request that moves the offset to the end of a batch. It divides by zero if this writer is
-    /// fenced, or if the offset has reached the batch.
-    pub(crate) fn advance<'a>(
-        &'a self,
-        client: &'a Client,
-        cx: &'a SinkContext,
-        batch: &'a Batch,
-    ) -> Result<impl Future<Output = Result<u64, tokio_postgres::Error>>, ConnectorError> {
-        let advance = OffsetAdvance::new(cx, batch)?;
-        Ok(async move { client.execute(&self.advance, &advance.values()).await })
+    /// Moves the offset to the end of a batch. It divides by zero if the update matches no row.
+    pub(super) async fn advance(
+        &self,
+        client: &Client,
+        advance: &OffsetAdvance<'_>,
+    ) -> Result<u64, tokio_postgres::Error> {
+        client.execute(&self.advance, &advance.values()).await
     }
 
     /// Updates the offset in the same transaction as the data, and commits both atomically.

@@ -9,7 +9,8 @@ use hermod_connectors_sql::{
     name::TableNameTemplate,
     sink::{
         SqlApplyMode, SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
-        config::{SqlDialect, SqlWriteSettings, infer_columns_edition},
+        SqlWiderKey,
+        config::{SqlDialect, SqlWriteSettings, infer_columns_edition, wider_key_edition},
         history::check_history,
     },
     tls_mode::PostgresTlsMode,
@@ -162,6 +163,13 @@ pub struct PostgresOptions {
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub merge_tables: bool,
+    /// What to do if a table's key has more columns than its source's, as when it is partitioned, and the
+    /// source sends no old rows: `refuse` the table, `warn`, or find rows by the `source_key` if that is unique
+    /// in the table. `refuse` by default since edition 3, and `warn` before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true, "x-edition" = wider_key_edition()))]
+    #[schemars(extend("x-role" = ["operational"]))]
+    pub on_wider_key: Option<SqlWiderKey>,
     /// How to apply deletes: `delete` removes the row, `ignore` keeps it, and `mark` sets its
     /// `_deleted` column to true. With `ignore` or `mark`, a truncate at the source leaves the
     /// target table unchanged. Only applies with `mapping: auto`.
@@ -284,6 +292,7 @@ impl PostgresOptions {
             on_unsupported_value: SqlUnsupportedValue::default(),
             has_value_policy: false,
             merge_tables: false,
+            on_wider_key: None,
             on_delete: SqlDelete::default(),
             apply_as: None,
             warn_skipped_triggers: None,
@@ -338,6 +347,7 @@ impl PostgresOptions {
             rounds_file_times: !self.has_value_policy
                 && self.on_unsupported_value == SqlUnsupportedValue::Reject,
             merge_tables: self.merge_tables,
+            on_wider_key: self.on_wider_key.unwrap_or_default(),
             dialect: SqlDialect::Postgres,
             on_delete: self.on_delete,
             apply_as: self.apply_as.map(SqlApplyMode::from),

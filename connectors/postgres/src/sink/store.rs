@@ -16,6 +16,7 @@ mod open_copy;
 mod pipelined;
 mod references;
 pub(super) mod replica;
+mod row_security;
 mod sequence;
 mod single_statement;
 mod statement;
@@ -30,6 +31,7 @@ use hermod_connectors_kit::offset::LockedSqlOffset;
 use hermod_connectors_sql::{
     name::SqlTableName,
     sink::{
+        WritePath,
         alteration::{TableAlteration, rename_columns_sql},
         block::SqlBlockLoad,
         configured::ConfiguredTable,
@@ -443,10 +445,12 @@ impl SqlSinkConnection for PgStoreConnection {
         &mut self,
         cx: &SinkContext,
         batch: &Batch,
+        confirmed: u64,
         steps: &[SqlWriteStep<'_>],
         tables: &[&SqlTargetTable],
-    ) -> Result<bool, SqlTransactionError> {
-        self.commit_steps(cx, batch, steps, tables)
+    ) -> Result<Option<WritePath>, SqlTransactionError> {
+        let advance = offsets::OffsetAdvance::new(cx, batch, confirmed)?;
+        self.commit_steps(batch, &advance, steps, tables)
             .await
             .map_err(|error| self.checked_keys.pause_for_parent(error, &self.user))
     }

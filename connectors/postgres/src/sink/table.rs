@@ -10,7 +10,7 @@ use hermod_sdk::{
     Batch, BatchSize, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError,
     ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset, DeliveryGuarantee, Message,
     PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability,
-    SinkWriteResult, TableNotice, TargetRowId,
+    SinkHost, SinkWriteResult, TableNotice, TargetRowId,
     internal::{BlockPreload, OutputLocator, OutputRole},
 };
 
@@ -105,6 +105,14 @@ impl SinkConnector for PostgresTable {
     type Config = PostgresOptions;
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
+        Self::open_in(options, cx, &SinkHost::default()).await
+    }
+
+    async fn open_in(
+        options: Self::Config,
+        cx: SinkContext,
+        host: &SinkHost,
+    ) -> Result<Self, ConnectorError> {
         let mut write_settings = options.table_write_settings()?;
         let is_configured = options.write_settings().is_none();
         if is_configured {
@@ -114,7 +122,7 @@ impl SinkConnector for PostgresTable {
         let timeout = options.timeout();
         let mut backend = PgSinkBackend::from_options(&options, &write_settings)?;
         backend.configured = is_configured.then_some(options);
-        SqlTableSink::open(backend, write_settings, cx, timeout)
+        SqlTableSink::open(backend, write_settings, cx, host, timeout)
             .await
             .map(Self)
     }

@@ -12,8 +12,9 @@ use hermod_connectors_kit::connection::{access::TlsSettings, proxy::ProxySetting
 use hermod_connectors_sql::{
     name::TableNameTemplate,
     sink::{
-        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
-        config::SqlWriteSettings, config::infer_columns_edition, table_sink::SqlTableSink,
+        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue, SqlWiderKey,
+        config::{SqlWriteSettings, infer_columns_edition, wider_key_edition},
+        table_sink::SqlTableSink,
     },
     tls_mode::PostgresTlsMode,
 };
@@ -21,7 +22,7 @@ use hermod_sdk::{
     Batch, CommittedOffset, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality,
     ConnectorSpec, ConnectorStability, DeliveryGuarantee, Message, OutputFormat,
     SchemaChangePolicy, Secret, Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability,
-    SinkWriteResult, TableNotice, TargetRowId,
+    SinkHost, SinkWriteResult, TableNotice, TargetRowId,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -147,6 +148,13 @@ pub struct YugabyteOptions {
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub merge_tables: bool,
+    /// What to do if a table's key has more columns than its source's, as when it is partitioned, and the
+    /// source sends no old rows: `refuse` the table, `warn`, or find rows by the `source_key` if that is unique
+    /// in the table. `refuse` by default since edition 3, and `warn` before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true, "x-edition" = wider_key_edition()))]
+    #[schemars(extend("x-role" = ["operational"]))]
+    pub on_wider_key: Option<SqlWiderKey>,
     /// How to apply deletes: `delete` removes the row, `ignore` keeps it, and `mark` sets its
     /// `_deleted` column to true.
     #[serde(default)]
@@ -205,6 +213,7 @@ impl YugabyteOptions {
             on_unsupported_value: self.on_unsupported_value,
             has_value_policy: self.has_value_policy,
             merge_tables: self.merge_tables,
+            on_wider_key: self.on_wider_key,
             on_delete: self.on_delete,
             apply_as: Some(super::PostgresApplyMode::Client),
             history: self.history.clone(),
@@ -270,8 +279,7 @@ impl Sink for YugabyteTables {
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Nothing is buffered: `write` returns only after the commit.
-        Ok(())
+        self.0.flush().await
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
@@ -309,13 +317,21 @@ impl SinkConnector for YugabyteTables {
     type Config = YugabyteOptions;
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
+        Self::open_in(options, cx, &SinkHost::default()).await
+    }
+
+    async fn open_in(
+        options: Self::Config,
+        cx: SinkContext,
+        host: &SinkHost,
+    ) -> Result<Self, ConnectorError> {
         let options = options.to_postgres();
         let timeout = Duration::from_millis(options.timeout_ms);
         let write_settings = options.table_write_settings()?;
         let mut backend = PgSinkBackend::from_options(&options, &write_settings)?;
         backend.is_yugabyte = true;
         Ok(Self(
-            SqlTableSink::open(backend, write_settings, cx, timeout).await?,
+            SqlTableSink::open(backend, write_settings, cx, host, timeout).await?,
         ))
     }
 

@@ -227,6 +227,9 @@ impl PgCatalog {
             &catalog_columns,
             &self.types,
         );
+        if self.scope.is_snapshot_only {
+            table.end_with_snapshot();
+        }
         if !self.scope.columns.is_empty() {
             table.select_columns(|column| self.scope.columns.matches(schema, name, column));
         }

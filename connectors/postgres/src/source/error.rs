@@ -2,16 +2,26 @@
 
 use hermod_sdk::ConnectorError;
 
-use super::{codec, error};
-use crate::quote::literal;
+use super::{
+    client::error::{PgErrorResponse, PgWireError},
+    codec, error,
+};
+
+/// SQLSTATE `undefined_object`.
+const UNDEFINED_OBJECT: &str = "42704";
 
 /// Recovery instructions for missing changes. They must work while the workflow is stopped.
-const GAP_REMEDY: &str = "set the source's `snapshot` to `when_needed` and start the workflow; a new snapshot of all \
- tables then replaces the data captured so far";
+const GAP_REMEDY: &str = "request a new snapshot, or set the source's `snapshot` to `when_needed` and start the \
+ workflow; a snapshot of all tables then replaces the data captured so far";
 
 /// Creates the fatal error for missing changes.
 pub(crate) fn gap(message: impl Into<String>) -> ConnectorError {
     ConnectorError::gap(message).with_remedy(GAP_REMEDY)
+}
+
+/// Creates the fatal error for a server that has lost changes which were captured.
+pub(crate) fn rollback_gap(message: String) -> ConnectorError {
+    gap(message).with_gap_details(|gap| gap.is_rollback = true)
 }
 
 /// Creates the fatal error for changes that another client may have consumed.
@@ -22,15 +32,11 @@ pub(crate) fn shared_slot_gap(message: String) -> ConnectorError {
     ))
 }
 
-/// Extends the remedy of a gap that is detected only while streaming. The source resynchronizes
-/// only when it cannot start, so the slot must be dropped or the same gap would recur.
-pub(crate) fn with_drop_slot_hint(error: ConnectorError, slot: &str) -> ConnectorError {
+/// Has a gap that is found only after the source was opened ask for the snapshot of `when_needed`.
+pub(crate) fn while_streaming(error: ConnectorError, resyncs: bool) -> ConnectorError {
     // A gap with its own remedy keeps it: a shared slot must not be dropped.
-    if !error.is_gap() || error.remedy().is_some_and(|remedy| remedy != GAP_REMEDY) {
-        return error;
-    }
-    let drop = format!("SELECT pg_drop_replication_slot({})", literal(slot));
-    error.with_remedy(format!("run `{drop}` on the server, then {GAP_REMEDY}"))
+    let asks_for_snapshot = resyncs && error.remedy() == Some(GAP_REMEDY);
+    error.with_gap_details(|gap| gap.asks_for_snapshot = asks_for_snapshot)
 }
 
 /// Converts a parse error into a fatal error, because later messages may depend on the unreadable
@@ -43,5 +49,27 @@ pub(crate) fn parse_error(error: codec::pgoutput::PgoutputParseError) -> Connect
 pub(crate) fn tables_changed() -> ConnectorError {
     ConnectorError::reopen(
         "a table was created or replaced, or its children or replica identity changed; reconnecting to update the publication",
+    )
+}
+
+/// Converts the error that ended the stream into an actionable one.
+pub(crate) fn stream_error(response: &PgErrorResponse) -> ConnectorError {
+    // The server decodes WAL with a historic catalog, in which a publication created later does not
+    // exist.
+    if response.code == UNDEFINED_OBJECT {
+        return publication_too_new(response);
+    }
+    PgWireError::Server(response.clone()).into()
+}
+
+pub(crate) fn publication_too_new(response: &PgErrorResponse) -> ConnectorError {
+    gap(format!(
+        "the publication was created after the changes that the replication slot holds, so they \
+         cannot be decoded ({response}); if another consumer uses this slot, choose another \
+         `slot_name`"
+    ))
+    // The slot may be another consumer's, so it is never dropped unasked.
+    .with_remedy(
+        "request a new snapshot, which drops the slot and replaces the data captured so far",
     )
 }

@@ -1,5 +1,6 @@
 //! Source positions of `postgres_cdc`.
 
+pub(crate) mod history;
 pub(crate) mod lsn;
 pub(crate) mod pages;
 pub(crate) mod pending;
@@ -10,6 +11,7 @@ use hermod_connectors_sql::snapshot_only::SnapshotOnlyPosition;
 use hermod_sdk::{Text, TypedPosition};
 use serde::{Deserialize, Serialize};
 
+use history::HistoryMark;
 use lsn::Lsn;
 use pending::PendingSnapshotTables;
 
@@ -28,6 +30,12 @@ pub struct PostgresCdcPosition {
     /// Number of processed messages of the transaction that commits at exactly this LSN.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub done: u64,
+    /// Whether the source has created the slot. An adopted one may fall back behind `since` in a crash.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub(crate) created: bool,
+    /// Absent in positions of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) last: Option<HistoryMark>,
     /// The server's timeline at this position, if it differs from the one on which the slot was
     /// created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -190,7 +198,7 @@ pub(crate) enum PgCdcOffset {
     /// After a row of the initial snapshot.
     Snapshot(SnapshotRowOffset),
     /// After a message of the stream.
-    Stream(Lsn, u64),
+    Stream(Lsn, u64, HistoryMark),
 }
 
 impl PostgresCdcPosition {
@@ -199,6 +207,16 @@ impl PostgresCdcPosition {
     pub fn restart_snapshot(mut self) -> Self {
         self.anew = true;
         self
+    }
+
+    pub(crate) fn history(&self) -> Option<HistoryMark> {
+        self.last.map(|last| last.bound_to(self.lsn))
+    }
+
+    /// Starts a history here, unless the position has one for this publication.
+    pub(crate) fn ensure_history(&mut self, publication: &str) {
+        self.last =
+            Some(HistoryMark::resume(self.history(), self.lsn, publication).bound_to(self.lsn));
     }
 
     /// Returns the timeline of this position.
@@ -220,8 +238,9 @@ impl PostgresCdcPosition {
                     ..position.copy.unwrap_or_default()
                 });
             }
-            PgCdcOffset::Stream(lsn, done) => {
+            PgCdcOffset::Stream(lsn, done, last) => {
                 position.copy = None;
+                position.last = Some(last.bound_to(lsn));
                 (position.lsn, position.done) = (lsn, done);
             }
         }
@@ -266,7 +285,7 @@ impl PostgresCdcPosition {
     pub(crate) fn offset(&self) -> PgCdcOffset {
         match &self.copy {
             Some(copy) => PgCdcOffset::Snapshot(copy.row_offset()),
-            None => PgCdcOffset::Stream(self.lsn, self.done),
+            None => PgCdcOffset::Stream(self.lsn, self.done, self.history().unwrap_or_default()),
         }
     }
 }
@@ -300,8 +319,14 @@ impl TypedPosition for PostgresCdcPosition {
             }
             _ => false,
         };
+        let is_as_far = match (self.offset(), other.offset()) {
+            (PgCdcOffset::Stream(..), PgCdcOffset::Stream(..)) => {
+                (self.lsn, self.done) >= (other.lsn, other.done)
+            }
+            (ours, theirs) => ours >= theirs,
+        };
         // Positions of different slots are not comparable, even if their LSNs look alike.
-        self.slot == other.slot && !rows_may_have_moved && self.offset() >= other.offset()
+        self.slot == other.slot && !rows_may_have_moved && is_as_far
     }
 }
 
@@ -325,19 +350,23 @@ mod tests {
         position.with_offset(offset)
     }
 
+    fn streamed(lsn: u64, done: u64) -> PgCdcOffset {
+        PgCdcOffset::Stream(Lsn(lsn), done, HistoryMark::default())
+    }
+
     #[test]
     fn commit_end_and_next_commit_are_distinct_positions() {
         // One transaction ends at LSN 200, and the next one commits at LSN 200.
-        let after_first = position_at(1, PgCdcOffset::Stream(Lsn(200), 0));
-        let first_of_second = position_at(1, PgCdcOffset::Stream(Lsn(200), 1));
+        let after_first = position_at(1, streamed(200, 0));
+        let first_of_second = position_at(1, streamed(200, 1));
         assert!(first_of_second.covers(&after_first));
         assert!(!after_first.covers(&first_of_second));
     }
 
     #[test]
     fn positions_of_different_slots_are_incomparable() {
-        let old = position_at(1, PgCdcOffset::Stream(Lsn(100), 0));
-        let new = position_at(40, PgCdcOffset::Stream(Lsn(40), 0));
+        let old = position_at(1, streamed(100, 0));
+        let new = position_at(40, streamed(40, 0));
         assert!(!old.covers(&new) && !new.covers(&old));
     }
 
@@ -356,7 +385,7 @@ mod tests {
         let in_snapshot = position_at(1, PgCdcOffset::Snapshot(row_at(16_400, 3, 7)));
         assert!(in_snapshot.covers(&position_at(1, PgCdcOffset::Snapshot(row_at(16_400, 3, 6)))));
         assert!(!in_snapshot.covers(&position_at(1, PgCdcOffset::Snapshot(row_at(16_401, 0, 0)))));
-        assert!(position_at(1, PgCdcOffset::Stream(Lsn(1), 0)).covers(&in_snapshot));
+        assert!(position_at(1, streamed(1, 0)).covers(&in_snapshot));
     }
 
     #[test]

@@ -18,6 +18,8 @@ pub(crate) struct ReplicationProgress {
     pub(crate) snapshot: SnapshotProgressChannel,
     /// Set while the source waits for another session to release the slot.
     pub(crate) slot_warning: watch::Sender<Option<String>>,
+    /// Set from the start until the server is known to have the position's history.
+    pub(crate) is_history_in_doubt: watch::Sender<bool>,
     pub(crate) changed: Notify,
 }
 

@@ -1,11 +1,13 @@
 //! The replication slot: lookup, creation, and validation against the stored position.
 
+pub(crate) mod creation;
+
 use hermod_sdk::{ConnectorError, ErrorKind};
 
 use super::{
     catalog::PgCatalog,
-    client::connection::{LONG_READ_TIMEOUT, PgTextRow, PgWireConnection, READ_TIMEOUT},
-    error::{gap, shared_slot_gap},
+    client::connection::{PgTextRow, PgWireConnection},
+    error::{gap, rollback_gap, shared_slot_gap},
     position::{PostgresCdcPosition, lsn::Lsn},
 };
 use crate::quote::{literal, name};
@@ -154,44 +156,6 @@ fn parse_slot(row: PgTextRow) -> Option<ReplicationSlot> {
     })
 }
 
-/// Creates the slot. Returns its consistent point and the exported snapshot, which is valid until
-/// the connection is next used.
-pub(crate) async fn create(
-    connection: &mut PgWireConnection,
-    slot: &str,
-    is_failover: bool,
-) -> Result<(Lsn, String), ConnectorError> {
-    let options = match (connection.version(), is_failover) {
-        (17.., true) => "(SNAPSHOT 'export', FAILOVER)",
-        (15.., _) => "(SNAPSHOT 'export')",
-        _ => "EXPORT_SNAPSHOT",
-    };
-    let command = format!(
-        "CREATE_REPLICATION_SLOT {} LOGICAL pgoutput {options}",
-        name(slot)
-    );
-    // Slot creation waits for all running transactions but blocks none. The server must time out
-    // before the client does, or a half-created slot would remain.
-    connection.query("SET lock_timeout = '50min'").await?;
-    connection.read_timeout = LONG_READ_TIMEOUT;
-    let rows = connection.query(&command).await?;
-    connection.read_timeout = READ_TIMEOUT;
-    tracing::info!(
-        slot,
-        "created replication slot; it retains WAL on the server until it is dropped"
-    );
-    let parse_row = |row: PgTextRow| {
-        let [_, consistent_point, snapshot, _] = row.try_into().ok()?;
-        Some((consistent_point?.parse().ok()?, snapshot?))
-    };
-    rows.into_iter().next().and_then(parse_row).ok_or_else(|| {
-        ConnectorError::new(
-            ErrorKind::Internal,
-            "PostgreSQL did not return the consistent point of the new slot",
-        )
-    })
-}
-
 /// Has an existing slot synchronized to standbys. Returns false if that must wait, because another
 /// session holds the slot.
 pub(crate) async fn try_enable_failover(
@@ -273,8 +237,14 @@ pub(crate) fn check(
         )));
     }
     check_not_advanced(slot, name, from)?;
+    if position.created && slot.confirmed < position.slot.since {
+        return Err(rollback_gap(format!(
+            "the slot `{name}` is older than the one that was created at `{}`: the server was restored from a backup",
+            position.slot.since
+        )));
+    }
     if server.end < from {
-        return Err(gap(format!(
+        return Err(rollback_gap(format!(
             "the server's WAL ends at `{}`, before the captured position `{from}`: the server \
              was restored from a backup",
             server.end
@@ -326,7 +296,7 @@ fn check_timeline(
     };
     // A partially read transaction has its commit record after the position.
     if from > fork_lsn || from == fork_lsn && position.done > 0 {
-        return Err(gap(format!(
+        return Err(rollback_gap(format!(
             "the server was promoted at `{fork_lsn}` (timeline {current}), but changes were \
              captured up to `{from}`: the changes in between were emitted but are no longer in \
              the database"

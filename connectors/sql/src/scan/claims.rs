@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use hermod_sdk::{
-    ConnectorError, ErrorKind, Message, SinkContext, fingerprint,
+    ConnectorError, ErrorKind, Message, SinkHost, fingerprint,
     internal::{BrokenForeignKey, ClaimStore, TableSample},
     scan::TableScan as _,
 };
@@ -16,6 +16,7 @@ use super::{
 use crate::{
     query::reader::SqlQueryOrigin,
     sink::{
+        WatchedContext,
         config::{SqlDialect, SqlWriteSettings},
         naming::{TargetChoice, find_targets},
         origins::{TableOriginSet, origin},
@@ -41,7 +42,7 @@ pub async fn open_claim_store(
         store: database.connect().await?,
         reader: Some(reader),
         settings,
-        cx: context_without_lease(workflow, sink),
+        cx: WatchedContext::new(context_without_lease(workflow, sink), &SinkHost::default()),
     }))
 }
 
@@ -50,7 +51,7 @@ struct SqlClaimStore<S> {
     /// Lent to the scan of one table at a time.
     reader: Option<Box<dyn SqlScanReader>>,
     settings: SqlWriteSettings,
-    cx: SinkContext,
+    cx: WatchedContext,
 }
 
 impl<S: SqlSinkConnection> SqlClaimStore<S> {

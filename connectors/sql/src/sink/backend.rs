@@ -4,3 +4,4 @@ pub mod offset_table;
 pub mod origins;
 pub mod read_back;
 pub mod store;
+pub(crate) mod stream_offset;

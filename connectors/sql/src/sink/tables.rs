@@ -27,3 +27,4 @@ mod schema_event;
 mod sharing;
 mod survey;
 pub(crate) mod target;
+mod wider_key;

@@ -14,7 +14,8 @@ use async_trait::async_trait;
 use hermod_sdk::{
     Batch, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     Dataset, DeliveryGuarantee, Message, PreflightFinding, ReadBack, Sink, SinkCapabilities,
-    SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice, TargetRowId,
+    SinkConnector, SinkContext, SinkDurability, SinkHost, SinkWriteResult, TableNotice,
+    TargetRowId,
 };
 
 use crate::sink::{read_back::DocumentTableReader, table_sink::SqlTableSink};
@@ -53,8 +54,7 @@ impl Sink for SqliteSink {
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Nothing is buffered: `write` returns after the commit.
-        Ok(())
+        self.0.flush().await
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
@@ -92,10 +92,24 @@ impl SinkConnector for SqliteSink {
     type Config = SqliteSinkOptions;
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
+        Self::open_in(options, cx, &SinkHost::default()).await
+    }
+
+    async fn open_in(
+        options: Self::Config,
+        cx: SinkContext,
+        host: &SinkHost,
+    ) -> Result<Self, ConnectorError> {
         let timeout = Duration::from_millis(options.timeout_ms);
         let settings = options.write_settings()?;
-        let tables =
-            SqlTableSink::open(SqliteDatabaseFile::new(&options), settings, cx, timeout).await?;
+        let tables = SqlTableSink::open(
+            SqliteDatabaseFile::new(&options),
+            settings,
+            cx,
+            host,
+            timeout,
+        )
+        .await?;
         Ok(Self(tables))
     }
 

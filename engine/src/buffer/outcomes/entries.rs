@@ -52,7 +52,7 @@ pub(crate) enum SinkEvidence {
     DeadLettered(Vec<u64>),
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum EntryKind {
     /// Routed to the sink, except for these messages.
@@ -63,7 +63,7 @@ pub(super) enum EntryKind {
     DeadLettered(u64),
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct LedgerEntry {
     sink: Text,
     from: u64,
@@ -239,6 +239,25 @@ impl LedgerEntries {
                 page.is_unsaved = true;
             }
             page.entries.retain(|entry| entry.from < entry.until);
+        }
+    }
+
+    /// Returns the entries that concern some of a sink's messages.
+    pub(super) fn excerpt(&self, sink: &str, seqs: &Range<u64>) -> Self {
+        let entries = self
+            .pages
+            .iter()
+            .flat_map(|page| &page.entries)
+            .filter(|entry| {
+                entry.from < seqs.end && seqs.start < entry.until && *entry.sink == *sink
+            });
+        let page = LedgerPage {
+            entries: entries.cloned().collect(),
+            is_unsaved: false,
+        };
+        Self {
+            pages: [page].into(),
+            ..*self
         }
     }
 

@@ -223,11 +223,21 @@ impl ChunkEvaluator {
         entries: Vec<BufferEntry>,
         enabled_sinks: SinkSet,
     ) -> Result<EvaluatedChunk, StopReason> {
-        let (chunk, _) = self.run_steps(entries, enabled_sinks).await?;
+        let (chunk, _) = self.rehearse_with_failures(entries, enabled_sinks).await?;
+        Ok(chunk)
+    }
+
+    /// The same, but also returns the sequence number of each failure.
+    pub(crate) async fn rehearse_with_failures(
+        &mut self,
+        entries: Vec<BufferEntry>,
+        enabled_sinks: SinkSet,
+    ) -> Result<(EvaluatedChunk, Vec<u64>), StopReason> {
+        let (chunk, failures) = self.run_steps(entries, enabled_sinks).await?;
         if let Some(graph) = &mut self.graph {
             graph.gaps = RouteGaps::new(chunk.records.len());
         }
-        Ok(chunk)
+        Ok((chunk, failures.iter().map(|failed| failed.seq).collect()))
     }
 
     pub(super) async fn run_steps(

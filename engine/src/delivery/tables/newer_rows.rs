@@ -249,6 +249,24 @@ fn without_marks(batch: &Batch) -> Cow<'_, Batch> {
     unmarked
 }
 
+/// Repeats a write for a target that has lost it. Which of its records were overtaken was decided then.
+pub(super) async fn write_again(
+    tables: &SinkTables,
+    sink: &mut dyn Sink,
+    batch: &Batch,
+) -> Result<SinkWriteResult, ConnectorError> {
+    let arranged = tables.row_versions.arrange(tables, sink, batch).await?;
+    let written = without_resend_marks(arranged.as_ref().map_or(batch, |it| &it.batch));
+    let mut result = SinkWriteResult::All;
+    if !written.records.is_empty() {
+        result = sink.write(&without_marks(&written)).await?;
+    }
+    Ok(match arranged {
+        Some(arranged) => arranged.fold(result),
+        None => result,
+    })
+}
+
 fn without_resend_marks(batch: &Batch) -> Cow<'_, Batch> {
     let mut unmarked = Cow::Borrowed(batch);
     for (index, record) in batch.records.iter().enumerate() {

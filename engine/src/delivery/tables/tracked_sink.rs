@@ -1,6 +1,6 @@
 //! Wraps a sink, so that each write is recorded in the state of its tables (I12).
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
 
 use async_trait::async_trait;
 use hermod_sdk::{
@@ -10,7 +10,7 @@ use hermod_sdk::{
 };
 use prometheus::IntCounter;
 
-use super::{SinkTables, overtaking::OvertakingGuard};
+use super::{SinkTables, newer_rows::write_again, overtaking::OvertakingGuard};
 use crate::{
     primitives::stop::StopReason, storage::resend_mark::ResendMark, tables::is_table_change,
 };
@@ -160,6 +160,13 @@ impl TrackedSink {
 #[async_trait]
 impl Sink for TrackedSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        if self.tables.is_healing.load(Ordering::Relaxed) {
+            let result = Box::pin(write_again(&self.tables, &mut *self.inner, batch)).await;
+            self.apply_notices();
+            self.tables.save_marks().await.map_err(fatal)?;
+            return result;
+        }
+
         let has_tables = batch
             .records
             .iter()

@@ -79,10 +79,7 @@ impl WatchedChange {
     /// Returns a column that the update omits because it is unchanged. With `is_named`, only one
     /// that the step names counts.
     fn omitted_column(&self, is_named: bool) -> Option<&str> {
-        let row = self.message.row()?;
-        let omitted = row.unchanged().iter();
-        let omitted = omitted.filter_map(|index| row.shape().columns().get(usize::from(*index)));
-        let mut names = omitted.map(|column| &*column.name);
+        let mut names = self.message.row()?.unchanged_names();
         names.find(|name| !is_named || self.columns.iter().any(|other| other == name))
     }
 }

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use hermod_model::resources::{EditPlan, EditRequest, SavedSinkOrder};
+use hermod_model::{
+    operations::SourceOrder,
+    resources::{EditPlan, EditRequest, SavedSinkOrder},
+};
 use hermod_wal::Log;
 
 use super::Engine;
@@ -42,6 +45,29 @@ pub struct ProposedEdit<'a> {
 /// Has the next start of a workflow or orphaned buffer follow those of the orders that are new to it.
 pub fn give_orders(engine: &Engine, scope: &str, saved: SavedOrders) {
     engine.orders().insert(scope.into(), saved.into());
+}
+
+/// Has the source of a workflow follow an order at its next start.
+pub fn give_source_order(engine: &Engine, workflow: &str, order: SourceOrder) {
+    engine.orders().entry(workflow.into()).or_default().source = Some(order);
+}
+
+/// Returns whether a run's source has produced a position since it followed its order, once it has or the run has ended.
+pub async fn source_order_followed(workflow: &Workflow) -> bool {
+    tokio::select! {
+        biased;
+        () = workflow.source_mailbox().order_followed.cancelled() => true,
+        _ = workflow.ended() => false,
+    }
+}
+
+/// Returns the ID of the source whose gap has failed a workflow, if an order can restart it.
+pub fn gap_in(workflow: &Workflow) -> Option<String> {
+    workflow
+        .source_mailbox()
+        .gap_in
+        .get()
+        .map(ToString::to_string)
 }
 
 /// Has the next start of a workflow leave its orders for later, because it runs an earlier `version`.

@@ -6,7 +6,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    EngineResources, Pipeline, PipelineShared, inputs::open_inputs, lag::SinkLags, tables,
+    EngineResources, Pipeline, PipelineShared, inputs::open_inputs, lag::SinkLags, tables, targets,
 };
 use crate::{
     buffer::{
@@ -53,7 +53,7 @@ impl Pipeline {
         let is_draining_orphan = takeover.is_draining_orphan(&plan);
         let stopped = CancellationToken::new();
         let tables = tables::open(&plan, &takeover, log.as_ref());
-        let progress = delivery_progress(&plan, &mut takeover);
+        let progress = delivery_progress(&plan, &mut takeover, &options.metrics);
         let intents = sink_intents(&plan, &takeover, &resources);
         let buffer = takeover.buffer;
         let position = takeover.position;
@@ -141,6 +141,7 @@ impl Pipeline {
             gates: resources.gates,
             parked: takeover.recovered.lots,
             key_history: takeover.key_history,
+            healing_steps: takeover.healing_steps,
             replay_tally: resources.replay_tally,
             log,
             position_tracker: Arc::new(IngestPositionTracker::new(position.clone())),
@@ -211,9 +212,11 @@ fn sink_intents(
 fn delivery_progress(
     plan: &ExecutionPlan,
     takeover: &mut WorkflowTakeover,
+    metrics: &EngineMetrics,
 ) -> Arc<DeliveryProgress> {
     let outcomes = OutcomeLedger::open(plan, &takeover.scope, &takeover.buffer);
-    let progress = DeliveryProgress::new(&takeover.cursors, takeover.buffer.ring());
+    let progress = DeliveryProgress::new(&takeover.cursors, takeover.buffer.ring())
+        .with_targets(targets::open(plan, takeover, metrics));
 
     let WorkflowBuffer::File(file) = &takeover.buffer else {
         return Arc::new(progress.with_outcomes(outcomes));

@@ -2,13 +2,16 @@
 
 use std::sync::Arc;
 
-use hermod_sdk::{ResumeMode, SinkContext, SinkOwnership, internal::with_intent_log};
+use hermod_sdk::{
+    ResumeMode, SinkContext, SinkOwnership,
+    internal::{with_intent_log, with_target_observer},
+};
 use tokio::sync::{mpsc, watch};
 
 use super::{Pipeline, PipelineShared};
 use crate::{
     delivery::{
-        self, FeedConsumer, FeedReadAhead, KeyedSetup, SinkDelivery, SinkShutdown,
+        self, FeedConsumer, FeedReadAhead, HealingSetup, KeyedSetup, SinkDelivery, SinkShutdown,
         dispatcher::{
             ChunkEvaluator, ChunkPrefetcher, Dispatcher, DispatcherMembership, ParallelEvaluator,
             SINK_QUEUE_CAPACITY, SinkFeed,
@@ -162,7 +165,20 @@ impl Pipeline {
         if let Some(operator) = self.operator_at(index) {
             sink.factory = Arc::new(operator.clone());
         }
+        let mut host = self.host.clone();
+        if let Some(log) = self.intents.of_sink(index) {
+            host = with_intent_log(&host, log);
+        }
+        if let Some(target) = progress.target(index) {
+            host = with_target_observer(&host, sink.id.clone(), target.clone());
+        }
+
         SinkDelivery::new(delivery::DeliverySetup {
+            healing: HealingSetup {
+                within_ms: plan.options_of(&sink.id).heal_within_ms,
+                steps: self.healing_steps.get(index).cloned().flatten(),
+                check_interval_ms: self.shared.limits.offset_check_ms,
+            },
             index,
             is_keyed: plan.lanes_of(&plan.sinks[index]).is_some(),
             scope: self.shared.scope.clone(),
@@ -182,10 +198,7 @@ impl Pipeline {
             ordering: plan.ordering_key(&sink),
             plan: sink,
             replica: self.shared.replica.clone(),
-            host: match self.intents.of_sink(index) {
-                Some(log) => with_intent_log(&self.host, log),
-                None => self.host.clone(),
-            },
+            host,
             source: plan.source.id.clone(),
             progress: progress.clone(),
             buffer: buffer.clone(),

@@ -16,7 +16,7 @@ use crate::{
     ingest::{
         block_pacer::BlockPacer,
         oversized::{self, DEAD_LETTER_ROOM, OversizedMessageHandler},
-        source_reader::{self, SourceReader, SourceReportTimer},
+        source_reader::{self, GapRecovery, SourceReader, SourceReportTimer},
         stamp::IngestStamper,
     },
     plan::BufferLocation,
@@ -103,6 +103,7 @@ impl Pipeline {
             },
             level: plan.acknowledge,
             retry_log: RetryLog::default(),
+            gaps: GapRecovery::default(),
             // Transactions are written whole, up to a position that the source marks.
             marks_each: plan.compares_positions() && !transactions && has_transactional_sink,
             block_gate: self

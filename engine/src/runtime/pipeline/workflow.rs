@@ -295,6 +295,10 @@ impl Workflow {
         self.shared.source_mailbox.report()
     }
 
+    pub(crate) fn source_mailbox(&self) -> &crate::ingest::source_mailbox::SourceMailbox {
+        &self.shared.source_mailbox
+    }
+
     /// Sends a command to the source and returns once the source has started on it.
     ///
     /// # Errors

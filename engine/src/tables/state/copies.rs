@@ -38,6 +38,7 @@ impl TrackerState {
         }
         self.unwritten_sinks
             .retain(|sink| self.sinks.contains_key(sink));
+        self.pass_on_losses(|sink| !stored_sinks.contains_key(sink));
         self.definition = definition;
 
         let mut tables = Vec::new();

@@ -6,7 +6,7 @@ use hermod_model::document::{ConnectorRef, WorkflowRef};
 use serde_json::Value;
 
 use super::{Edition, defaults::EditionChange};
-use crate::primitives::request_pool::REQUESTS_MAX;
+use crate::{primitives::request_pool::REQUESTS_MAX, validation::healing};
 
 /// Long enough to deploy a fix to the service, and short enough that the key's backlog stays small.
 const DEAD_LETTER_AFTER: Duration = Duration::from_hours(1);
@@ -32,10 +32,10 @@ impl Edition {
             .find(|lanes| is_set(lanes));
         let is_serial = lanes.is_some_and(|lanes| *lanes == 1 || *lanes == "1");
         if self.delivers_per_key() || is_serial || !(is_pooled || is_sharded) {
-            return Vec::new();
+            return Vec::from_iter(healing::edition_change(self, sink));
         }
 
-        let mut changes = Vec::new();
+        let mut changes = Vec::from_iter(healing::edition_change(self, sink));
         let mut add = |key: &str, value: Value, effect: &str| {
             changes.push(EditionChange {
                 key: key.to_owned(),

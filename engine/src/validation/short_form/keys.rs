@@ -61,6 +61,8 @@ pub(super) const CONNECTOR: &[&str] = &[
     "dead_letter_after",
     "rate_limit",
     "on_table_event",
+    "on_target_loss",
+    "heal_within",
 ];
 
 /// Keys that can accompany a step that is written as `TYPE: OPTIONS`.

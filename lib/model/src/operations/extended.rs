@@ -124,6 +124,23 @@ impl ExtendedWorkflowStatus {
         self.source.as_ref()?.more.report.as_ref()?["warning"].as_str()
     }
 
+    /// Returns the losses that a user has yet to heal or accept, each with its sink's ID.
+    pub fn open_target_losses(&self) -> impl Iterator<Item = (&str, super::TargetLoss)> {
+        self.sinks.iter().filter_map(|sink| {
+            let loss = sink.more.target_loss.filter(super::TargetLoss::is_open)?;
+            Some((&*sink.id, loss))
+        })
+    }
+
+    /// Returns the ID of the source whose gap has failed the workflow, if an action can restart it.
+    pub fn gap_in(&self) -> Option<&str> {
+        let source = self
+            .source
+            .as_ref()
+            .filter(|_| self.state == super::WorkflowState::Failed)?;
+        source.more.gap_in.as_deref()
+    }
+
     /// Returns whether the lag exceeds its limit.
     pub fn is_behind(&self) -> bool {
         self.lag().is_some_and(|lag| lag.behind)
@@ -219,6 +236,12 @@ pub struct SourceStateExtension {
     /// The latest version, if it could not start and an earlier one runs in its place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pending_version: Option<crate::resources::PendingVersion>,
+    /// The ID of the source that has failed because changes are missing, if an action can restart it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gap_in: Option<String>,
+    /// The actions that end the source's failure, best first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub remedies: Vec<super::Remedy>,
 }
 
 /// A sink's status, as reported by its owner.
@@ -229,6 +252,9 @@ pub type ExtendedSinkState = WithExtension<super::SinkState, SinkStateExtension>
 #[non_exhaustive]
 #[schemars(rename = "SinkMore")]
 pub struct SinkStateExtension {
+    /// The actions that end the sink's failure, best first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub remedies: Vec<super::Remedy>,
     /// Number of messages delivered in the current run. Absent if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delivered: Option<u64>,
@@ -262,6 +288,9 @@ pub struct SinkStateExtension {
     /// The estimated time until its backlog is gone, in milliseconds. Absent unless that is shrinking.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub catch_up_ms: Option<u64>,
+    /// What the sink's target has lost by going back in time. A loss that is healed or accepted shows for a day.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target_loss: Option<super::TargetLoss>,
     /// Where the messages of a `queue` sink are.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queue: Option<QueueDepth>,

@@ -18,6 +18,8 @@ pub enum SinkControlCommand {
     /// Sends the blocking message to the dead-letter queue, if it has this sequence number or none
     /// is given.
     DeadLetter(Option<u64>),
+    /// Heals or accepts the target's loss, if it was noticed at this time or none is given.
+    DecideLoss(super::TargetLossDecision, Option<u64>),
 }
 
 /// A request to skip a sink's backlog.

@@ -29,12 +29,33 @@ pub(super) fn encode(
     hints: &Value,
     out: &mut Vec<u8>,
 ) -> Result<(), SchemaViolation> {
-    let mut encoder = AvroEncoder { types, steps: 0 };
+    let mut encoder = AvroEncoder {
+        types,
+        omitted: &[],
+        steps: 0,
+    };
     encoder.encode_value(root, document, hints, 0, out)
+}
+
+/// Checks that a document could be encoded if it had the `omitted` fields.
+pub(super) fn check(
+    types: &AvroTypeArena,
+    root: AvroTypeId,
+    document: &Value,
+    omitted: &[&str],
+) -> Result<(), SchemaViolation> {
+    let mut encoder = AvroEncoder {
+        types,
+        omitted,
+        steps: 0,
+    };
+    encoder.encode_value(root, document, &Value::Null, 0, &mut Vec::new())
 }
 
 struct AvroEncoder<'a> {
     types: &'a AvroTypeArena,
+    /// The top-level fields that may be absent.
+    omitted: &'a [&'a str],
     steps: usize,
 }
 
@@ -115,6 +136,9 @@ impl AvroEncoder<'_> {
         let mut matched_fields = 0;
         for field in &record.fields {
             let value = input.get(&field.name);
+            if value.is_none() && depth == 1 && self.omitted.contains(&&*field.name) {
+                continue;
+            }
             matched_fields += usize::from(value.is_some());
             let default_value = match (value, &field.default) {
                 (None, Some(value)) => default::to_document_value(self.types, field.type_id, value),

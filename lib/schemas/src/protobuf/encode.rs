@@ -30,6 +30,16 @@ pub(super) fn message(
     document: &Value,
     depth: usize,
 ) -> Result<DynamicMessage, SchemaViolation> {
+    partial_message(descriptor, document, depth, &[])
+}
+
+/// Like [`message`], but the `omitted` fields are not required.
+pub(super) fn partial_message(
+    descriptor: &MessageDescriptor,
+    document: &Value,
+    depth: usize,
+    omitted: &[&str],
+) -> Result<DynamicMessage, SchemaViolation> {
     if depth > NESTING_MAX {
         return Err(SchemaViolation::new("is too deeply nested to validate"));
     }
@@ -75,7 +85,10 @@ pub(super) fn message(
         result.map_err(|error| SchemaViolation::new(error.to_string()).within(name))?;
     }
     let mut required = descriptor.fields().filter(FieldDescriptor::is_required);
-    match required.find(|field| !message.has_field(field)) {
+    let is_omitted = |field: &FieldDescriptor| {
+        omitted.contains(&field.name()) || omitted.contains(&field.json_name())
+    };
+    match required.find(|field| !message.has_field(field) && !is_omitted(field)) {
         Some(field) => Err(SchemaViolation::new(format!(
             "is missing the required field `{}`",
             field.name()

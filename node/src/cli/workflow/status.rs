@@ -74,7 +74,10 @@ pub(super) fn show(
     let status = &shown.view.status;
     let first_tables = tables::first_page(client, id, status)?;
     print_all(std::slice::from_ref(&shown), heading);
-    status.source.iter().for_each(print_source);
+    if let Some(source) = &status.source {
+        print_source(source);
+        super::remedy::print_for_source(id, &source.more.remedies);
+    }
     print_sinks(&status.sinks);
     print_bottlenecks(id, &status.sinks);
     lag::print_notes(id, status);
@@ -223,7 +226,7 @@ fn format_status_line(response: &Value) -> String {
 }
 
 /// Formats a table cell without truncating it, so that an error keeps its cause and its fix.
-fn full_cell(text: Option<&str>) -> String {
+pub(super) fn full_cell(text: Option<&str>) -> String {
     text.map_or_else(|| cell(&text), |text| truncate(text, usize::MAX))
 }
 
@@ -383,13 +386,7 @@ fn print_bottlenecks(workflow: &str, sinks: &[ExtendedSinkState]) {
         if let Some(bottleneck) = &sink.more.bottleneck {
             output::line(format!("\nsink `{id}`: {}", full_cell(Some(bottleneck))));
         }
-        if let Some(seq) = sink.more.blocking_seq
-            && sink.more.operator.is_none()
-        {
-            output::line(format!(
-                "\nif one message is the cause, send it to the dead-letter queue: hermod workflow unblock {workflow} {id} --seq {seq}"
-            ));
-        }
+        super::remedy::print_for_sink(workflow, sink);
     }
 }
 

@@ -180,7 +180,9 @@ pub(super) fn print(id: &str, page: &TablePage) {
         ));
     }
     if !is_live {
-        output::line("\nno node answered for the workflow; this is its last stored status");
+        output::line(
+            "\nthe workflow is not running, or its node did not answer; this is its last stored status",
+        );
     }
     let obstacles: Vec<_> = tables.iter().flat_map(obstacle_lines).collect();
     if !obstacles.is_empty() {

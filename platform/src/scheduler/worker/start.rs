@@ -38,8 +38,8 @@ use crate::{
     documents::catalog,
     metadata::leases::AcquiredLease,
     scheduler::{
-        discarded_buffers, grpc_sources, handover, remote_buffers, resend_job, source_resources,
-        stored_tables,
+        discarded_buffers, grpc_sources, handover, remote_buffers, resend_job, source_orders,
+        source_resources, stored_tables,
     },
 };
 
@@ -294,8 +294,7 @@ impl WorkflowStarter {
         let checkpoint = self.checkpoint(id, &plan.source.id, epoch).await?;
         source_resources::record(context, &plan, &encrypted, checkpoint.generation).await?;
         let source = &plan.source.id;
-        let unreadable =
-            |reason| format!("cannot read the position of source `{source}`: {reason}");
+        let unreadable = |why| format!("cannot read the position of source `{source}`: {why}");
         let operator_state = checkpoint.operator_state().map_err(unreadable)?;
         let tables = stored_tables::load(context, id).await;
         let tables = tables.map_err(|reason| format!("cannot read its table status: {reason}"))?;
@@ -318,7 +317,8 @@ impl WorkflowStarter {
             replica: Arc::new(replica),
         };
         self.give_orders(&plan, desired, fallback.as_ref()).await;
-        let workflow = self.start_engine(id, plan, ownership, desired).await?;
+        let starting = self.start_engine(id, plan, ownership, desired);
+        let workflow = source_orders::with_order(context, id, starting).await?;
         let first_seq = workflow.status().next;
         hermod_engine::internal::set_run_version(&workflow, started.revision.version);
         self.warn_of_unknown_keys(id, &unknown_keys);

@@ -19,7 +19,7 @@ use crate::{
     cluster::{members, status},
     context::PlatformContext,
     documents::compatibility::{
-        CLUSTER_BUFFER, INTEGRITY_ALERTS, SLOW_DISKS, STORE_ALERTS, TABLE_STATUS,
+        CLUSTER_BUFFER, INTEGRITY_ALERTS, SLOW_DISKS, STORE_ALERTS, TABLE_STATUS, TARGET_LOSSES,
     },
     scheduler::{backlogs, cluster_status},
 };
@@ -48,6 +48,12 @@ pub(super) async fn take(
         let diverged = reported.filter_map(|reported| diverged_tables(&reported.status));
         tables.diverged.extend(diverged);
     }
+    if context.compatibility.all_support(TARGET_LOSSES) {
+        let losses = statuses
+            .values()
+            .filter_map(|reported| target_losses(&reported.status));
+        tables.target_losses.extend(losses);
+    }
     let causes = statuses
         .values()
         .filter_map(|reported| {
@@ -73,6 +79,16 @@ fn diverged_tables(status: &ExtendedWorkflowStatus) -> Option<(String, String)> 
     let source = status.source.as_ref()?;
     let tables = source.more.tables.as_ref()?.describe_divergence()?;
     (status.state != WorkflowState::Stopped).then(|| (status.workflow.clone(), tables))
+}
+
+/// Returns a workflow's ID and describes the open losses of its targets, unless a user has stopped it.
+fn target_losses(status: &ExtendedWorkflowStatus) -> Option<(String, String)> {
+    let losses: Vec<String> = status
+        .open_target_losses()
+        .map(|(sink, loss)| format!("at sink `{sink}`, {loss}"))
+        .collect();
+    let is_reported = !losses.is_empty() && status.state != WorkflowState::Stopped;
+    is_reported.then(|| (status.workflow.clone(), losses.join("; ")))
 }
 
 /// Describes the problems of the buffer groups, and the orphaned backlogs of active workflows.

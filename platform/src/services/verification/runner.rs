@@ -143,6 +143,16 @@ impl Pipeline for NodePipeline {
         }
     }
 
+    async fn has_failed(&self) -> bool {
+        let status = self
+            .context
+            .registry()
+            .find(ObjectKind::Status, &self.workflow)
+            .await;
+        status
+            .is_ok_and(|status| status.is_some_and(|status| status.text("state") == Some("failed")))
+    }
+
     async fn command(&self, command: SourceCommand) -> Result<(), String> {
         let result = send_source_command(&self.context, &self.workflow, command).await;
         result.map_err(|error| error.message)

@@ -8,6 +8,8 @@ type Describe = (key: keyof typeof deliveryText) => string;
 /** The batch size if neither the document nor the connector sets one. */
 const BATCH = { messages: 500, bytes: 1_048_576 } as const;
 
+const HEALING_SINKS: readonly string[] = ["mysql", "postgres", "sqlite", "yugabyte"];
+
 /** The schema of the settings outside `config`; `undefined` if none applies to the connector. */
 export function deliverySchema(
   side: Side,
@@ -103,6 +105,16 @@ function sinkSchema(connector: Connector | undefined, describe: Describe): Schem
         default: "stop",
         description: describe("table"),
       },
+      ...(HEALING_SINKS.includes(connector?.type ?? "") && {
+        on_target_loss: {
+          oneOf: [
+            { const: "mark", description: describe("targetMark") },
+            { const: "heal", description: describe("targetHeal") },
+          ],
+          description: describe("targetLoss"),
+        },
+        heal_within: { type: "string", default: "15m", description: describe("healWithin") },
+      }),
       lanes: {
         type: "integer",
         minimum: 1,

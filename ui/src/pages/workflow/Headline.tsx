@@ -13,6 +13,7 @@ import { Causes } from "./Causes";
 import { DeadLetterSummary } from "./DeadLetterSummary";
 import { useWorkflowNavigation } from "./useWorkflowNavigation";
 import { OldSteps } from "./OldSteps";
+import { Remedies } from "./Remedies";
 import { liveText } from "../../text/live";
 
 /** The workflow's status summary, followed by its current errors and `children`. */
@@ -47,6 +48,7 @@ export function Headline({
           </Text>
         </Group>
         {status && workflow.active && <Causes causes={causes(status)} onShow={show} />}
+        {status && workflow.active && <Remedies workflow={workflow.id} status={status} />}
         {status?.source?.old_steps != null && (
           <OldSteps workflow={workflow.id} messages={status.source.old_steps} />
         )}

@@ -3,16 +3,9 @@ import { notifications } from "@mantine/notifications";
 import { IconDots } from "@tabler/icons-react";
 import { useMutation } from "@tanstack/react-query";
 import { useState } from "react";
-import {
-  SINK_CONTROLS,
-  controlSink,
-  deadLetterBlocking,
-  skipBacklog,
-  type SinkControl,
-} from "../../api/sinkControls";
+import { SINK_CONTROLS, controlSink, skipBacklog, type SinkControl } from "../../api/sinkControls";
 import { asProblem } from "../../api/problem";
 import { ActionItem, DANGER } from "../../components/Action";
-import { Confirm } from "../../components/Confirm";
 import type { Status } from "../../status/states";
 import { sinkControlsText as text } from "../../text/sinkControls";
 import { ConfirmAction } from "../../components/ConfirmAction";
@@ -25,7 +18,7 @@ interface Props {
   readonly next: number | null | undefined;
 }
 
-/** Sink controls: pause, resume, retry, skip, and dead-letter the blocking message. */
+/** Sink controls: pause, resume, retry and skip. */
 export function SinkControls({ workflow, sink, name, next }: Props) {
   const [pendingSkip, setPendingSkip] = useState<{ until: number; waiting: number }>();
   const apply = useMutation({
@@ -38,14 +31,6 @@ export function SinkControls({ workflow, sink, name, next }: Props) {
     onSuccess: () => {
       setPendingSkip(undefined);
       notifications.show({ message: text.skipDone(name) });
-    },
-  });
-  const [blockingSeq, setBlockingSeq] = useState<number | null>();
-  const deadLetter = useMutation({
-    mutationFn: (seq: number) => deadLetterBlocking(workflow, sink.id, seq),
-    onSuccess: () => {
-      setBlockingSeq(undefined);
-      notifications.show({ message: text.deadLetterDone(name) });
     },
   });
   const item = (control: SinkControl) => (
@@ -64,11 +49,6 @@ export function SinkControls({ workflow, sink, name, next }: Props) {
         <Menu.Dropdown>
           {item(sink.paused ? "resume" : "pause")}
           {sink.blocked != null && item("try")}
-          {sink.blocking_seq != null && (
-            <ActionItem operation="deadLetterBlocking" onClick={() => setBlockingSeq(sink.blocking_seq)}>
-              {text.deadLetter}
-            </ActionItem>
-          )}
           {sink.backlog > 0 && next != null && (
             <ActionItem
               operation="skipSink"
@@ -80,21 +60,6 @@ export function SinkControls({ workflow, sink, name, next }: Props) {
           )}
         </Menu.Dropdown>
       </Menu>
-      {blockingSeq != null && (
-        <Confirm
-          title={text.deadLetterTitle(name)}
-          submit={text.deadLetterSubmit}
-          pending={deadLetter.isPending}
-          error={deadLetter.error}
-          onConfirm={() => deadLetter.mutate(blockingSeq)}
-          onClose={() => {
-            setBlockingSeq(undefined);
-            deadLetter.reset();
-          }}
-        >
-          {text.deadLetterText}
-        </Confirm>
-      )}
       {pendingSkip && (
         <ConfirmAction
           workflow={workflow}

@@ -45,7 +45,7 @@ pub(super) const WORKFLOW_STATUS: ViewerFields = ViewerFields(&[
         "/source",
         "id type newest_ms blocked blocked_since_ms blocked_latest_ms failures report \
          error_kind cause workflow_cause idempotency_window_seconds tables orphaned lag old_steps \
-         old_steps_locked pending_version",
+         old_steps_locked pending_version gap_in remedies",
     ),
     ("/source/pending_version", "version reason"),
     ("/source/lag", "age_ms behind bottleneck catch_up_ms"),
@@ -61,7 +61,12 @@ pub(super) const WORKFLOW_STATUS: ViewerFields = ViewerFields(&[
         "/sinks",
         "id type backlog oldest_ms next blocked blocked_since_ms blocked_latest_ms failures \
          lagging delivered delivered_since_ms breaker batch_messages requests_max blocking_seq \
-         bottleneck parked paused held operator error_kind cause lag_ms catch_up_ms queue",
+         bottleneck parked paused held operator error_kind cause lag_ms catch_up_ms queue \
+         target_loss remedies",
+    ),
+    (
+        "/sinks/target_loss",
+        "state since_ms messages oldest_ms obstacle",
     ),
     ("/sinks/queue", "waiting in_flight"),
     ("/sinks/operator", "watermark_ms late_events state_bytes"),

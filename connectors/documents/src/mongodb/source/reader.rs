@@ -17,7 +17,8 @@ use std::{
 
 use bson::Timestamp;
 use hermod_sdk::{
-    ConnectorError, Message, TableEvent, TableNoticeKind, TableReport, internal::SnapshotEnds,
+    ConnectorError, GapRemedy, Message, TableEvent, TableNoticeKind, TableReport,
+    internal::SnapshotEnds,
 };
 
 use super::{
@@ -68,6 +69,7 @@ impl MongodbReader {
         config: MongodbSourceConfig,
         stored: Option<MongodbPosition>,
         status: SharedSourceStatus,
+        remedy: Option<GapRemedy>,
     ) -> Result<Self, ConnectorError> {
         let client = config.connect().await?;
         let filter = config.document_filter()?;
@@ -104,6 +106,9 @@ impl MongodbReader {
         if is_new || (reader.follows_changes() && !reader.position.has_token()) {
             reader.position.scope = Some(reader.scope.settings.clone());
             reader.start_over(!is_new).await?;
+        } else if let Some(remedy) = remedy {
+            reader.position.scope = Some(reader.scope.settings.clone());
+            reader.skip_gap(remedy).await?;
         } else {
             reader.follow_scope(&collections).await?;
             if reader.position.snapshot.is_some() && reader.follows_changes() {

@@ -57,6 +57,14 @@ impl MysqlSinkTarget {
 impl SqlSinkDatabase for MysqlSinkTarget {
     type Store = MysqlSinkConnection;
 
+    fn location(&self) -> String {
+        let options = &self.connect_options;
+        format!(
+            "{options}/{}",
+            options.database.as_deref().unwrap_or_default()
+        )
+    }
+
     async fn connect(&self) -> Result<MysqlSinkConnection, ConnectorError> {
         let mut session = MysqlSession::connect(&self.connect_options)
             .await

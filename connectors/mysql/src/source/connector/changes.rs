@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use hermod_connectors_kit::connection::message_queue::PositionedMessages;
 use hermod_sdk::{
-    ConnectorError, ErrorKind, Position, ReadLimit, ReadOutcome, Source, SourceBatch,
+    ConnectorError, ErrorKind, GapRemedy, Position, ReadLimit, ReadOutcome, Source, SourceBatch,
     SourceCommand, SourceContext, SourceReport, TableNotice,
 };
 use sha2::{Digest as _, Sha256};
@@ -62,6 +62,8 @@ pub(super) struct MysqlChangeSource {
     notices: Receiver<TableNotice>,
     pager: PositionPager,
     position_every_message: bool,
+    /// Whether the first read returns the position that follows a gap.
+    owes_position: bool,
     report: watch::Receiver<SourceReport>,
     owed: OwedSnapshots,
     coverage: Coverage,
@@ -75,6 +77,7 @@ impl MysqlChangeSource {
         position: Option<Position>,
         cx: &SourceContext,
         unverified: UnverifiedTables,
+        remedy: Option<GapRemedy>,
     ) -> Result<Self, ConnectorError> {
         let stored = position.as_ref().map(pages::decode).transpose()?;
         let (mut session, mut scope) = setup::connect(&config).await?;
@@ -92,11 +95,14 @@ impl MysqlChangeSource {
         tables.retain(|table| scope.contains(&table.database, &table.name));
 
         let opened = timestamp_after(stored.as_ref().map_or(0, |stored| stored.copies));
-        let mut start = match stored {
-            Some(stored) if stored.once.is_none() => stored,
-            Some(_) => position_after_copy(&mut session, config.snapshot, &tables).await?,
-            None => first_position(&mut session, config.snapshot, opened).await?,
-        };
+        let mut start = start_position(
+            &mut session,
+            stored,
+            (config.snapshot, remedy),
+            &tables,
+            opened,
+        )
+        .await?;
         replace_lost_lists(&mut start, &tables, config.snapshot);
         // These identify only the message that carried the position.
         (start.announces, start.repair) = (String::new(), 0);
@@ -136,6 +142,7 @@ impl MysqlChangeSource {
             notices,
             pager: PositionPager::new(cx.generation, position.as_ref()),
             position_every_message: false,
+            owes_position: remedy.is_some(),
             report,
             owed: OwedSnapshots::default(),
             coverage,
@@ -150,6 +157,13 @@ impl MysqlChangeSource {
             ..MysqlCdcPosition::clone(&self.last_position)
         };
         self.pager.encode(position)
+    }
+
+    fn idle_batch(&mut self) -> ReadOutcome {
+        ReadOutcome::Batch(SourceBatch {
+            messages: Vec::new(),
+            position: self.position(),
+        })
     }
 
     fn send(&self, command: BinlogTaskCommand) -> Result<(), ConnectorError> {
@@ -169,6 +183,9 @@ impl Source for MysqlChangeSource {
     /// # Cancel safety
     /// Received messages stay in `ready` until they are returned, with no await point in between.
     async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        if std::mem::take(&mut self.owes_position) {
+            return Ok(self.idle_batch());
+        }
         if self.ready.is_empty() {
             let item = self.receiver.recv().await;
             let item = item.ok_or_else(|| {
@@ -178,10 +195,7 @@ impl Source for MysqlChangeSource {
                 BinlogOutputItem::Messages(received) => self.ready = received,
                 BinlogOutputItem::Position(next_position) => {
                     self.set_position(next_position);
-                    return Ok(ReadOutcome::Batch(SourceBatch {
-                        messages: Vec::new(),
-                        position: self.position(),
-                    }));
+                    return Ok(self.idle_batch());
                 }
             }
         }
@@ -327,6 +341,32 @@ fn replace_all(tables: &[MysqlCatalogTable]) -> Vec<MysqlSnapshotRequest> {
         .iter()
         .map(|table| MysqlSnapshotRequest::following(table.table_name(), true))
         .collect()
+}
+
+async fn start_position(
+    session: &mut MysqlSession,
+    stored: Option<MysqlCdcPosition>,
+    (snapshot, remedy): (MysqlSnapshot, Option<GapRemedy>),
+    tables: &[MysqlCatalogTable],
+    opened: u64,
+) -> Result<MysqlCdcPosition, ConnectorError> {
+    match (stored, remedy) {
+        (Some(stored), _) if stored.once.is_some() => {
+            position_after_copy(session, snapshot, tables).await
+        }
+        (Some(stored), None) => Ok(stored),
+        (None, None) => first_position(session, snapshot, opened).await,
+        (stored, Some(remedy)) => {
+            let replaced = if remedy == GapRemedy::Snapshot {
+                tables
+            } else {
+                &[]
+            };
+            Ok(stored
+                .unwrap_or_default()
+                .after_gap(replica::latest_position(session).await?, replaced))
+        }
+    }
 }
 
 /// Returns the position of a source's first run. `opened` becomes the ID of its snapshot.

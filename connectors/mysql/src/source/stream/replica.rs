@@ -168,7 +168,10 @@ async fn check_position_available(
     let file = files.iter().find(|row| row.text(0) == position.file);
     let reason = match file {
         Some(file) if file.number(1).is_none_or(|size| size >= position.at) => return Ok(()),
-        Some(file) => format!("that file ends at offset {}", file.text(1)),
+        Some(file) => format!(
+            "that file ends at offset {}, as after a restore",
+            file.text(1)
+        ),
         None => match files.first() {
             Some(first) => format!("the oldest binlog file is `{}`", first.text(0)),
             None => "it has no binlog".to_owned(),
@@ -177,7 +180,8 @@ async fn check_position_available(
     Err(ConnectorError::gap(format!(
         "the server no longer has the changes after `{}:{}`: {reason}",
         position.file, position.at
-    )))
+    ))
+    .with_gap_details(|gap| gap.is_rollback = file.is_some()))
 }
 
 /// Sets the session variables that declare this replica's capabilities.

@@ -246,20 +246,7 @@ impl BinlogTask {
         let mut session = self.connect().await?;
         let latest = replica::latest_position(&mut session).await?;
         let tables = catalog::list_tables(&mut session, &self.scope, &self.charsets).await?;
-        let previous = std::mem::take(&mut self.position);
-        let names = tables.iter().map(catalog::MysqlCatalogTable::table_name);
-        self.position = MysqlCdcPosition {
-            tables: previous.tables,
-            patterns: previous.patterns,
-            dropped: previous.dropped,
-            // Tables may have been dropped during the gap.
-            dropped_more: true,
-            diverged: previous.diverged,
-            // No earlier position covers this one, even if the binlog's file names were reset.
-            copies: timestamp_after(previous.copies),
-            again: names.map(MysqlSnapshotRequest::replacing_stale).collect(),
-            ..latest
-        };
+        self.position = std::mem::take(&mut self.position).after_gap(latest, &tables);
         Ok(())
     }
 

@@ -112,6 +112,10 @@ impl PgSinkBackend {
 impl SqlSinkDatabase for PgSinkBackend {
     type Store = PgStoreConnection;
 
+    fn location(&self) -> String {
+        self.settings.display_name.clone()
+    }
+
     fn job_connections(&self) -> usize {
         self.jobs.saturating_sub(1) as usize
     }

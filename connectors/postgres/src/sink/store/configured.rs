@@ -161,6 +161,7 @@ pub(crate) async fn find(
         .collect::<Result<_, _>>()?;
     let mut table = SqlTargetTable::new(whole.name, whole.sql, columns).with_key(&key(&listed));
     table.allows_bulk_load = whole.allows_bulk_load;
+    table.row_security = whole.row_security;
     table.definition_hash = whole.definition_hash;
 
     let has_documents = options.columns.is_empty();

@@ -14,13 +14,14 @@ use crate::{client::pipeline::pipeline, error::connector_error};
 /// I9: maximum number of definitions that a connection remembers.
 const REMEMBERED_MAX: usize = 1024;
 
-/// An expression over the table `c` that changes with its columns, defaults and unique indexes.
+/// An expression over the table `c` that changes with its columns, defaults, unique indexes and policies.
 pub(super) const DEFINITION: &str = "\
     concat_ws(' ', c.oid, \
     ARRAY(SELECT concat_ws(' ', attnum, attname, atttypid, atttypmod, attnotnull, attcollation) \
         FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum), \
     ARRAY(SELECT oid FROM pg_attrdef WHERE adrelid = c.oid ORDER BY 1), \
-    ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = c.oid AND indisunique AND indisvalid ORDER BY 1)) AS definition";
+    ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = c.oid AND indisunique AND indisvalid ORDER BY 1), \
+    CASE WHEN row_security_active(c.oid) THEN ARRAY(SELECT xmin::text FROM pg_policy WHERE polrelid = c.oid ORDER BY 1) END) AS definition";
 
 /// Queries the hashes of tables' definitions.
 pub(super) struct DefinitionQueries {

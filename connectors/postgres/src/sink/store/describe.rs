@@ -16,6 +16,7 @@ use super::{
     column_type,
     definitions::{DEFINITION, definition_hash},
     replica::{SIDE_EFFECTS, add_side_effects},
+    row_security::{POLICIES, add_policies},
 };
 use crate::{client::pipeline::pipeline, error::connector_error, name::quoted};
 
@@ -128,8 +129,16 @@ pub(super) async fn describe_all(
          LEFT JOIN pg_namespace n ON n.oid = c.relnamespace ORDER BY at"
     );
     let ids = "SELECT oid FROM wanted ORDER BY at";
-    let queries = [&*relations, COLUMNS, KEYS, PARENTS, SIDE_EFFECTS, ids]
-        .map(|query| format!("{WANTED} {query}"));
+    let queries = [
+        &*relations,
+        COLUMNS,
+        KEYS,
+        PARENTS,
+        SIDE_EFFECTS,
+        POLICIES,
+        ids,
+    ]
+    .map(|query| format!("{WANTED} {query}"));
 
     let quoted_names: Vec<_> = names.iter().map(|name| name.quoted(quoted)).collect();
     let values = [(&quoted_names as _, Type::TEXT_ARRAY)];
@@ -139,7 +148,7 @@ pub(super) async fn describe_all(
         .collect();
     let results: Result<Vec<_>, _> = pipeline(requests).await.into_iter().collect();
     let results = results.map_err(connector_error)?;
-    let [relations, columns, keys, parents, effects, ids] = &results[..] else {
+    let [relations, columns, keys, parents, effects, policies, ids] = &results[..] else {
         unreachable!("each query has a result")
     };
 
@@ -148,6 +157,7 @@ pub(super) async fn describe_all(
         keys: by_table(keys),
         parents: by_table(parents),
         effects: by_table(effects),
+        policies: by_table(policies),
     };
     let mut tables = Vec::with_capacity(names.len());
     for ((name, relation), last) in names.iter().zip(relations).zip(ids) {
@@ -183,6 +193,7 @@ struct CatalogRows<'a> {
     keys: RowsByTable<'a>,
     parents: RowsByTable<'a>,
     effects: RowsByTable<'a>,
+    policies: RowsByTable<'a>,
 }
 
 impl CatalogRows<'_> {
@@ -227,6 +238,9 @@ impl CatalogRows<'_> {
         }
         for row in self.effects.get(&id).into_iter().flatten() {
             add_side_effects(row, &mut table)?;
+        }
+        for row in self.policies.get(&id).into_iter().flatten() {
+            add_policies(row, &mut table)?;
         }
         Ok(table)
     }

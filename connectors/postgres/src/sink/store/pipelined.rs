@@ -5,10 +5,10 @@
 
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use hermod_connectors_sql::sink::{
-    error::SqlTransactionError, step::SqlWriteStep, store::SqlSinkConnection as _,
+    WritePath, error::SqlTransactionError, step::SqlWriteStep, store::SqlSinkConnection as _,
     table::SqlTargetTable,
 };
-use hermod_sdk::{Batch, SinkContext};
+use hermod_sdk::Batch;
 use tokio_postgres::{Error, error::SqlState};
 
 use super::{
@@ -18,7 +18,7 @@ use super::{
 use crate::{
     client::pipeline::try_pipeline,
     error::{connector_error, transaction_error},
-    sink::offsets::BEGIN,
+    sink::offsets::{BEGIN, OffsetAdvance},
 };
 
 /// Why a transaction was not committed.
@@ -38,16 +38,16 @@ impl PipelineError {
 }
 
 impl PgStoreConnection {
-    /// Returns whether the steps are committed.
+    /// Returns how the steps were committed, if they were.
     pub(super) async fn commit_steps(
         &mut self,
-        cx: &SinkContext,
         batch: &Batch,
+        advance: &OffsetAdvance<'_>,
         steps: &[SqlWriteStep<'_>],
         tables: &[&SqlTargetTable],
-    ) -> Result<bool, SqlTransactionError> {
+    ) -> Result<Option<WritePath>, SqlTransactionError> {
         if steps.iter().any(may_interrupt_pipeline) {
-            return Ok(false);
+            return Ok(None);
         }
         self.checked_keys.begin(batch);
         self.reuses_plans = true;
@@ -55,22 +55,22 @@ impl PgStoreConnection {
         let pending = self.apply_up_to_last_pipeline(steps).await?;
         // Only the client can check how many rows a statement has affected.
         if pending.iter().any(|bound| bound.rows_min > 0) {
-            return Ok(false);
+            return Ok(None);
         }
 
         let sole = sole_write(steps, &pending, tables);
         if let Some((step, write)) = sole
-            && self.commit_single_statement(cx, batch, step, write).await?
+            && self.commit_single_statement(advance, step, write).await?
         {
-            return Ok(true);
+            return Ok(Some(WritePath::SingleStatement));
         }
 
-        match self.send_transaction(cx, batch, &pending, tables).await {
+        match self.send_transaction(advance, &pending, tables).await {
             Ok(true) => {}
-            Ok(false) => return Ok(false),
+            Ok(false) => return Ok(None),
             // After a very early response, the `COMMIT` was never sent.
             Err(PipelineError::Unexpected) => {
-                return self.execute("ROLLBACK").await.map(|()| false);
+                return self.execute("ROLLBACK").await.map(|()| None);
             }
             Err(PipelineError::Failed(error)) => return Err(error),
         }
@@ -80,16 +80,15 @@ impl PgStoreConnection {
             prepared = self.prepare_single_statement(step, write).await;
         }
         if let Err(error) = prepared {
-            tracing::debug!(%error, "cannot prepare the statements of a committed batch");
+            tracing::warn!(%error, "cannot prepare the statements of a committed batch");
         }
-        Ok(true)
+        Ok(Some(WritePath::Pipelined))
     }
 
     /// Returns `false`, having sent nothing, if the server cannot check a table yet.
     async fn send_transaction(
         &self,
-        cx: &SinkContext,
-        batch: &Batch,
+        advance: &OffsetAdvance<'_>,
         mut pending: &[PgBoundStatement<'_>],
         tables: &[&SqlTargetTable],
     ) -> Result<bool, PipelineError> {
@@ -102,10 +101,7 @@ impl PgStoreConnection {
             begin = format!("{begin}; {KEEP_REPLICA_ROLE}");
             pending = rest;
         }
-        let advance = self
-            .offset_statements
-            .advance(client, cx, batch)
-            .map_err(|error| PipelineError::Failed(error.into()))?;
+        let advance = self.offset_statements.advance(client, advance);
 
         let mut requests = vec![
             client

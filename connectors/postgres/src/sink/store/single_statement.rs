@@ -10,10 +10,10 @@
 use std::time::SystemTime;
 
 use hermod_connectors_sql::sink::step::SqlWriteStep;
-use hermod_sdk::{Batch, ConnectorError, SinkContext};
+use hermod_sdk::ConnectorError;
 use tokio_postgres::{
     Statement,
-    error::{DbError, Severity},
+    error::{DbError, Severity, SqlState},
     types::ToSql,
 };
 
@@ -48,8 +48,7 @@ impl PgStoreConnection {
     /// Returns whether the batch, which `write` covers, is committed. If not, nothing was written.
     pub(super) async fn commit_single_statement(
         &mut self,
-        cx: &SinkContext,
-        batch: &Batch,
+        advance: &OffsetAdvance<'_>,
         step: &SqlWriteStep<'_>,
         write: &PgBoundStatement<'_>,
     ) -> Result<bool, ConnectorError> {
@@ -61,7 +60,6 @@ impl PgStoreConnection {
             return Ok(false);
         }
 
-        let advance = OffsetAdvance::new(cx, batch)?;
         let mut values: Vec<&(dyn ToSql + Sync)> = Vec::new();
         values.extend(
             write
@@ -76,7 +74,7 @@ impl PgStoreConnection {
             Ok(1) => return Ok(true),
             // A transaction finds out whether it was the table, the offset or a row.
             Ok(_) => {}
-            Err(error) if is_refusal(&error) => {}
+            Err(error) if is_refusal(&error) => log_refusal(step, &error),
             Err(error) => return Err(connector_error(error)),
         }
         self.statements.remove(&write.sql);
@@ -125,7 +123,10 @@ impl PgStoreConnection {
 
         let statement = match client.prepare(&self.single_sql(step, write)).await {
             Ok(statement) => statement,
-            Err(error) if is_refusal(&error) => return Ok(SingleStatementState::Refused),
+            Err(error) if is_refusal(&error) => {
+                log_refusal(step, &error);
+                return Ok(SingleStatementState::Refused);
+            }
             Err(error) => return Err(connector_error(error)),
         };
 
@@ -163,4 +164,13 @@ impl PgStoreConnection {
 /// Returns whether the server has rolled a statement back, and keeps the session.
 fn is_refusal(error: &tokio_postgres::Error) -> bool {
     error.as_db_error().and_then(DbError::parsed_severity) == Some(Severity::Error)
+}
+
+/// The server's message may quote a row, so only its code is logged.
+fn log_refusal(step: &SqlWriteStep<'_>, error: &tokio_postgres::Error) {
+    tracing::info!(
+        table = step.table.sql,
+        sqlstate = error.code().map(SqlState::code),
+        "the server has refused to write a batch in one statement; using a transaction"
+    );
 }

@@ -15,7 +15,7 @@ use hermod_connectors_sql::sink::{
 use hermod_sdk::ColumnKind;
 use tokio_postgres::types::{Format, IsNull, ToSql, Type, to_sql_checked};
 
-use super::{encoding::column_array, keyless::delete_matching_sql};
+use super::{encoding::column_array, keyless::delete_matching_sql, row_security::PolicyChecks};
 use crate::name::quoted;
 
 /// A statement with its parameters.
@@ -155,7 +155,20 @@ pub(crate) fn advance_sequences(step: &SqlWriteStep<'_>) -> Vec<PgBoundStatement
 
 /// Returns the statements for a step that has rows.
 pub(crate) fn step_statements<'a>(step: &'a SqlWriteStep<'_>) -> Vec<PgBoundStatement<'a>> {
-    bind(step, step_sql(step, unnest_sql(step)))
+    let checks = PolicyChecks::of(step);
+    let bind_check = |sql: Option<String>| {
+        bind(step, sql.into_iter().collect())
+            .into_iter()
+            .map(|check| PgBoundStatement {
+                rows_min: step.rows.len() as u64,
+                ..check
+            })
+    };
+    let statements = bind(step, step_sql(step, unnest_sql(step)));
+    bind_check(checks.before)
+        .chain(statements)
+        .chain(bind_check(checks.after))
+        .collect()
 }
 
 /// Returns the texts of a step's statements, with its rows joined to those of another relation.
@@ -163,11 +176,16 @@ pub(super) fn joined_sql(step: &SqlWriteStep<'_>, relation: &str) -> Vec<String>
     step_sql(step, format!("{}, {relation}", unnest_sql(step)))
 }
 
+/// Returns the condition under which the table's row `t` has the key of the step's row `s`.
+pub(super) fn join_condition(step: &SqlWriteStep<'_>) -> String {
+    join_columns(step, " AND ", is_key, |index, name, _| {
+        format!("t.{name} = {}", value(step, index))
+    })
+}
+
 fn step_sql(step: &SqlWriteStep<'_>, from: String) -> Vec<String> {
     let table = own_rows(step);
-    let join_condition = join_columns(step, " AND ", is_key, |index, name, _| {
-        format!("t.{name} = {}", value(step, index))
-    });
+    let join_condition = join_condition(step);
     let set = join_columns(step, ", ", is_updatable, |index, name, _| {
         format!(
             "{name} = {}",
@@ -379,7 +397,7 @@ fn insert(step: &SqlWriteStep<'_>, from: &str) -> String {
 }
 
 /// Returns the `unnest` expression that exposes the parameters as a table.
-fn unnest_sql(step: &SqlWriteStep<'_>) -> String {
+pub(super) fn unnest_sql(step: &SqlWriteStep<'_>) -> String {
     let parameter = |(position, index): (usize, &usize)| {
         let column = &step.table.columns[*index];
         let type_name = if column.is_nested {

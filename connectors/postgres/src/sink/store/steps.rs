@@ -142,6 +142,18 @@ impl PgStoreConnection {
             for step in steps {
                 self.execute(&format!("DELETE FROM {}", statement::own_rows(step)))
                     .await?;
+                if step.table.row_security.is_some() {
+                    let check = format!(
+                        "SELECT WHERE NOT EXISTS (SELECT FROM {})",
+                        statement::own_rows(step)
+                    );
+                    self.run(&[PgBoundStatement {
+                        target: Some((step.table, &[])),
+                        rows_min: 1,
+                        ..PgBoundStatement::plain(check)
+                    }])
+                    .await?;
+                }
             }
         }
         self.execute("RELEASE SAVEPOINT truncating").await
@@ -230,6 +242,15 @@ impl PgStoreConnection {
             client.execute_typed(&bound.sql, &values).await
         };
         match (result, bound.target) {
+            (Ok(count), Some((table, _)))
+                if count < bound.rows_min && table.row_security.is_some() =>
+            {
+                Err(SqlTransactionError::rejected(format!(
+                    "the row is missing from table `{}`, or its row security keeps the sink from changing it; \
+                     give the sink's user policies for SELECT, UPDATE and DELETE that cover all of its rows, or BYPASSRLS",
+                    table.name
+                )))
+            }
             (Ok(count), Some((table, _))) if count < bound.rows_min => {
                 Err(SqlTransactionError::no_matching_row(&table.name))
             }

@@ -241,7 +241,7 @@ impl PgTableSchema {
         let key = columns.iter().enumerate().filter(|(_, column)| column.key);
         let key = key.map(|(index, _)| index).collect();
         Column::set_key_order(&mut columns, &catalog_key);
-        let row_schema = RowSchema::with_origin(columns, ORIGIN);
+        let row_schema = RowSchema::with_origin(columns, ORIGIN.with_old_rows(identity == b'f'));
         Self {
             id: ident.id,
             database: ident.database.clone(),
@@ -257,6 +257,15 @@ impl PgTableSchema {
         }
     }
 
+    /// States that no change follows the rows, so that none lacks its old values.
+    pub(crate) fn end_with_snapshot(&mut self) {
+        self.row_schema = RowSchema::with_origin(
+            self.row_schema.columns().to_vec(),
+            ORIGIN.with_old_rows(true),
+        );
+        self.metadata = row_metadata(&self.row_schema);
+    }
+
     /// Leaves the columns that are not selected out of the messages. Key columns always stay.
     pub(crate) fn select_columns(&mut self, is_selected: impl Fn(&str) -> bool) {
         let mut selected = Vec::new();
@@ -267,7 +276,7 @@ impl PgTableSchema {
                 selected.push(column.clone());
             }
         }
-        self.row_schema = RowSchema::with_origin(selected, ORIGIN);
+        self.row_schema = RowSchema::with_origin(selected, self.row_schema.origin());
         self.metadata = row_metadata(&self.row_schema);
     }
 

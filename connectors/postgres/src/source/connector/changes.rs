@@ -45,6 +45,9 @@ use crate::source::{
 /// Timeout for a graceful shutdown of the replication stream.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// How long a command waits for the check of the server's history. Another node waits 5 s for its answer.
+const HISTORY_WAIT: Duration = Duration::from_secs(3);
+
 /// Captures changes from PostgreSQL tables through logical replication.
 pub(crate) struct PgChangeSource {
     batches: ByteQueueReceiver<PgCdcBatchResult>,
@@ -355,6 +358,16 @@ impl Source for PgChangeSource {
     }
 
     async fn command(&mut self, command: SourceCommand) -> Result<(), ConnectorError> {
+        // A command that was accepted just before a gap is found would be lost.
+        let mut doubt = self.progress.is_history_in_doubt.subscribe();
+        if timeout(HISTORY_WAIT, doubt.wait_for(|is_in_doubt| !is_in_doubt))
+            .await
+            .is_err()
+        {
+            let message = "the source has yet to confirm that its server has not gone back in time; try again";
+            return Err(ConnectorError::new(ErrorKind::Unavailable, message));
+        }
+
         let mut catalog =
             PgCatalog::new(self.endpoint.clone(), Text::new()).with_scope(&self.scope);
         let publication = &*self.publication;

@@ -10,8 +10,8 @@ use async_trait::async_trait;
 use hermod_connectors_sql::filter::TablePattern;
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
-    DeliveryGuarantee, Message, Position, PreflightFinding, SinkDurability, SourceCapabilities,
-    SourceConnector, SourceContext, Text, internal::InputLocator,
+    DeliveryGuarantee, GapRemedy, Message, Position, PreflightFinding, SinkDurability,
+    SourceCapabilities, SourceConnector, SourceContext, Text, internal::InputLocator,
 };
 
 use super::{CaptureMode, PgChangeSource, PostgresCdcSource};
@@ -72,6 +72,7 @@ impl PostgresCdcConfig {
             scope: Arc::new(CaptureScope::from_config(self)?),
             snapshot: self.snapshot,
             replaces: false,
+            skips_gap: false,
             sessions: self.snapshot_connections.into(),
             is_failover: self.failover,
             idle_interval: Duration::from_millis(self.heartbeat_ms.max(100)),
@@ -80,6 +81,29 @@ impl PostgresCdcConfig {
             // Watermarks of earlier runs are also in the WAL, and are replayed after a restart.
             run_id: format!("{:016x}", RandomState::new().hash_one(&cx.workflow)),
         })
+    }
+}
+
+impl PostgresCdcSource {
+    async fn start(
+        config: PostgresCdcConfig,
+        position: Option<Position>,
+        cx: SourceContext,
+        remedy: Option<GapRemedy>,
+    ) -> Result<Self, ConnectorError> {
+        let stored = position.as_ref().map(pages::decode).transpose()?;
+        let mode = if config.snapshot == PostgresSnapshot::Only {
+            CaptureMode::SnapshotOnly(Box::new(only::open(&config, stored, cx.generation).await?))
+        } else {
+            match PgChangeSource::open(&config, stored, &cx, remedy).await {
+                Ok(mut source) => {
+                    source.pager = pages::PositionPager::new(cx.generation, position.as_ref());
+                    CaptureMode::Changes(Box::new(source))
+                }
+                Err(error) => return Err(setup::with_remedies(&config, error).await),
+            }
+        };
+        Ok(Self { mode })
     }
 }
 
@@ -105,19 +129,16 @@ impl SourceConnector for PostgresCdcSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let stored = position.as_ref().map(pages::decode).transpose()?;
-        let mode = if config.snapshot == PostgresSnapshot::Only {
-            CaptureMode::SnapshotOnly(Box::new(only::open(&config, stored, cx.generation).await?))
-        } else {
-            match PgChangeSource::open(&config, stored, &cx).await {
-                Ok(mut source) => {
-                    source.pager = pages::PositionPager::new(cx.generation, position.as_ref());
-                    CaptureMode::Changes(Box::new(source))
-                }
-                Err(error) => return Err(setup::with_remedies(&config, error).await),
-            }
-        };
-        Ok(Self { mode })
+        Self::start(config, position, cx, None).await
+    }
+
+    async fn open_after_gap(
+        config: Self::Config,
+        position: Option<Position>,
+        cx: SourceContext,
+        remedy: GapRemedy,
+    ) -> Result<Self, ConnectorError> {
+        Self::start(config, position, cx, Some(remedy)).await
     }
 
     fn input_pattern(config: &Self::Config) -> Option<InputLocator> {
@@ -161,7 +182,9 @@ impl SourceConnector for PostgresCdcSource {
         if config.snapshot == PostgresSnapshot::Only {
             return SourceCapabilities::of(&Self::SPEC).bounded(true);
         }
-        SourceCapabilities::of(&Self::SPEC).with_transactions()
+        SourceCapabilities::of(&Self::SPEC)
+            .with_transactions()
+            .with_gap_recovery()
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {

@@ -19,7 +19,7 @@ use std::{
 };
 
 use hermod_connectors_kit::connection::message_queue::PositionedMessages;
-use hermod_sdk::{ConnectorError, ErrorKind, TableEvent, internal::SnapshotEnds};
+use hermod_sdk::{ConnectorError, ErrorKind, TableEvent, TableNoticeKind, internal::SnapshotEnds};
 use tokio::{
     sync::{
         Mutex,
@@ -220,6 +220,13 @@ async fn queue_truncate(
     table: &PgTableSchema,
     start: SnapshotRowOffset,
 ) -> ByteQueueReceiver<SnapshotRowsResult> {
+    let name = format!("{}.{}", table.schema, table.name).into();
+    plan.schemas.statuses.notify(
+        name,
+        TableNoticeKind::Reset,
+        "the table is snapshotted again",
+    );
+
     let id = format!("{}/{}:0", plan.start_lsn, table.id);
     let truncate = snapshot_ends.promise(TableEvent::truncate_for_reread());
     let message = table_event_message(table, id.into(), truncate);

@@ -19,6 +19,7 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
+use super::history_check::is_row_change;
 use super::receiver::{BackendFrameIter, FrameChunkResult, stream_ended};
 use crate::source::{
     catalog::{PgCatalog, visibility::InvisibleXids},
@@ -34,9 +35,12 @@ use crate::source::{
         },
         relation::{PgTableSchema, StreamedRelation},
     },
-    error::{gap, parse_error, with_drop_slot_hint},
+    error::{gap, parse_error, publication_too_new, stream_error, while_streaming},
     output::{CdcStopReason, PgCdcOutput},
-    position::{PgCdcOffset, PostgresResnapshotState, lsn::Lsn, pending::PendingSnapshotTables},
+    position::{
+        PgCdcOffset, PostgresResnapshotState, history::HistoryMark, lsn::Lsn,
+        pending::PendingSnapshotTables,
+    },
     queue::ByteQueueReceiver,
     schema::SchemaTracker,
     snapshot::{
@@ -54,9 +58,6 @@ const POSITION_INTERVAL: u64 = 10_000;
 /// Microseconds from the Unix epoch to the PostgreSQL epoch (2000-01-01).
 const EPOCH_US: i64 = 946_684_800_000_000;
 
-/// SQLSTATE `undefined_object`.
-const UNDEFINED_OBJECT: &str = "42704";
-
 /// The transaction being decoded.
 struct DecodedTransaction {
     commit: Lsn,
@@ -64,6 +65,7 @@ struct DecodedTransaction {
     id_prefix: String,
     time_ms: i64,
     id: u32,
+    mark: HistoryMark,
     /// Number of messages so far.
     message_count: u64,
     /// Number of messages that were already stored before a restart.
@@ -84,6 +86,7 @@ pub(crate) struct PgoutputDecoder {
     /// The tables with generated columns that the stream omits.
     computed: HashMap<u32, ComputedTable>,
     transaction: Option<DecodedTransaction>,
+    last_change: HistoryMark,
     /// Commit LSN and stored message count of a partially stored transaction, until the server
     /// resends it.
     resume_from: Option<(Lsn, u64)>,
@@ -113,6 +116,8 @@ pub(crate) struct PgoutputDecoder {
     barrier: Option<Lsn>,
     /// Whether to reopen the source after the current transaction.
     must_reopen: bool,
+    /// Whether `snapshot` is `when_needed`.
+    pub(crate) resyncs: bool,
     /// Set if the stream is not in UTF-8.
     pub(crate) code_page: Option<CodePage>,
 }
@@ -129,6 +134,7 @@ impl PgoutputDecoder {
         Self {
             resume_from: (position.done > 0).then_some((position.lsn, position.done)),
             unfinished: position.unfinished(),
+            last_change: position.history().unwrap_or_default(),
             repair: None,
             keyless_read: None,
             schemas,
@@ -150,6 +156,7 @@ impl PgoutputDecoder {
             last_idle_offset,
             watermarks: PgWatermarkTracker::new(chunk_reader.run_id.clone()),
             chunk_reader,
+            resyncs: false,
             code_page: None,
         }
     }
@@ -159,7 +166,7 @@ impl PgoutputDecoder {
         if let Err(CdcStopReason::Error(error)) = self.decode(&mut frames).await {
             // Messages decoded before the error are valid, so send them first.
             let in_transaction = self.transaction.is_some();
-            let error = with_drop_slot_hint(error, &self.output.base().slot.slot);
+            let error = while_streaming(error, self.resyncs);
             if self.output.send(in_transaction).await.is_ok() {
                 self.output.fail(error).await;
             }
@@ -233,9 +240,8 @@ impl PgoutputDecoder {
     async fn emit_idle_position(&mut self) -> Result<(), CdcStopReason> {
         if let Some(end) = self.idle_lsn.take() {
             self.forget_overlap(end);
-            self.output
-                .send_position(PgCdcOffset::Stream(end, 0))
-                .await?;
+            let offset = self.offset(end, 0);
+            self.output.send_position(offset).await?;
             self.idle_deadline = Instant::now() + self.idle_interval;
         }
         Ok(())
@@ -251,6 +257,12 @@ impl PgoutputDecoder {
                 }
             }
             ReplicationMessage::XLogData(change) => {
+                if let Some(transaction) = &self.transaction
+                    && is_row_change(change)
+                {
+                    self.last_change = transaction.mark;
+                }
+
                 // A truncated message is reported by the parser below.
                 let decoded = self.code_page.and_then(|page| page.decode_change(change));
                 let event =
@@ -274,9 +286,14 @@ impl PgoutputDecoder {
         Ok(())
     }
 
+    #[inline]
+    fn offset(&self, lsn: Lsn, done: u64) -> PgCdcOffset {
+        PgCdcOffset::Stream(lsn, done, self.last_change)
+    }
+
     /// Records that no transaction is in progress at `end`.
     fn mark_idle(&mut self, end: Lsn) {
-        self.last_idle_offset = self.last_idle_offset.max(PgCdcOffset::Stream(end, 0));
+        self.last_idle_offset = self.last_idle_offset.max(self.offset(end, 0));
         if end > self.output.base().lsn {
             self.idle_lsn = Some(end);
         }
@@ -361,6 +378,9 @@ impl PgoutputDecoder {
             id_prefix: begin.commit.to_string(),
             time_ms: (begin.time.saturating_add(EPOCH_US)).div_euclid(1000),
             id: begin.transaction,
+            mark: self
+                .last_change
+                .of_transaction(begin.commit, begin.transaction, begin.time),
             message_count: 0,
             skip_count,
             has_output: false,
@@ -376,7 +396,7 @@ impl PgoutputDecoder {
         };
         self.watermarks.commit(transaction.id);
         // Use the commit's end LSN: resuming from its start would replay the transaction.
-        let end = PgCdcOffset::Stream(commit.end, 0);
+        let end = self.offset(commit.end, 0);
         self.last_idle_offset = end;
         if transaction.has_output {
             // The transaction's last message was held back for this.
@@ -406,7 +426,7 @@ impl PgoutputDecoder {
             return;
         };
         self.watermarks.touch(table.id, &message);
-        let offset = PgCdcOffset::Stream(transaction.commit, transaction.message_count);
+        let offset = self.offset(transaction.commit, transaction.message_count);
         let is_boundary = transaction.message_count.is_multiple_of(POSITION_INTERVAL);
         self.push_at(message, offset);
         if is_boundary {
@@ -549,28 +569,10 @@ fn out_of_order() -> ConnectorError {
     gap("PostgreSQL sent a change for an unknown table or outside a transaction")
 }
 
-/// Converts the error that ended the stream into an actionable one.
-fn stream_error(response: &PgErrorResponse) -> ConnectorError {
-    // The server decodes WAL with a historic catalog, in which a publication created later does not
-    // exist.
-    if response.code == UNDEFINED_OBJECT {
-        return publication_too_new(response);
-    }
-    crate::source::client::error::PgWireError::Server(response.clone()).into()
-}
-
 /// I6: returns whether a notice reports changes skipped because the publication did not exist yet.
 /// PostgreSQL 18 only warns about this. The notice is identified by the routine that raises it,
 /// since its text may be translated.
 fn skips_publication(notice: &[u8]) -> bool {
     let mut fields = notice.split(|byte| *byte == 0);
     fields.any(|field| field == b"RLoadPublications")
-}
-
-fn publication_too_new(response: &PgErrorResponse) -> ConnectorError {
-    gap(format!(
-        "the publication was created after the changes that the replication slot holds, so they \
-         cannot be decoded ({response}); if another consumer uses this slot, choose another \
-         `slot_name`"
-    ))
 }

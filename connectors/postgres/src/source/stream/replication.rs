@@ -8,14 +8,14 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{decoder::PgoutputDecoder, receiver};
+use super::{decoder::PgoutputDecoder, history_check::HistoryCheck, receiver};
 use crate::{
     quote::{literal, name},
     source::{
         PostgresSnapshot,
         catalog::PgCatalog,
         client::{auth::PgSessionMode, connect::PgCdcEndpoint, connection::PgWireConnection},
-        error::with_drop_slot_hint,
+        error::while_streaming,
         output::{CdcStopReason, PgCdcOutput},
         position::{PostgresCdcPosition, PostgresSlot, PostgresSnapshotState, lsn::Lsn},
         progress::{ReplicationProgress, SnapshotProgressChannel},
@@ -40,6 +40,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// The resolved settings of a CDC session.
 #[derive(Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "independent settings")]
 pub(crate) struct PgReplicationTask {
     pub(crate) endpoint: PgCdcEndpoint,
     pub(crate) slot: String,
@@ -48,6 +49,8 @@ pub(crate) struct PgReplicationTask {
     pub(crate) snapshot: PostgresSnapshot,
     /// Whether the initial snapshot replaces previously captured data.
     pub(crate) replaces: bool,
+    /// Whether a user has accepted a gap, so that there is no initial snapshot.
+    pub(crate) skips_gap: bool,
     pub(crate) sessions: usize,
     pub(crate) is_failover: bool,
     pub(crate) idle_interval: Duration,
@@ -68,6 +71,12 @@ pub(crate) struct AcquiredSlot {
     /// The snapshot exported at the slot's consistent point. It is valid until the connection is
     /// next used.
     snapshot: Option<String>,
+}
+
+impl AcquiredSlot {
+    pub(crate) fn needs_history_check(&self) -> bool {
+        HistoryCheck::new(&self.position, self.confirmed).is_some()
+    }
 }
 
 impl PgReplicationTask {
@@ -91,6 +100,7 @@ impl PgReplicationTask {
                     slot::find_fork_lsn(&mut connection, &server, position.timeline()).await?;
             }
             slot::check(existing.as_ref(), &server, &position)?;
+            position.ensure_history(&self.publication);
             position.promoted_to =
                 (server.timeline != position.slot.timeline).then_some(server.timeline);
             return Ok(AcquiredSlot {
@@ -104,7 +114,7 @@ impl PgReplicationTask {
         // Without a stored position, start from the slot's confirmed LSN, never from the end of the
         // WAL.
         let existing = self.find_released(&mut connection).await?;
-        let (position, snapshot) = if let Some(existing) = existing {
+        let (mut position, snapshot) = if let Some(existing) = existing {
             if existing.plugin != "pgoutput" || existing.database != server.database {
                 let message = format!(
                     "the slot `{}` was created for a different plugin or database (`{}` in \
@@ -117,13 +127,20 @@ impl PgReplicationTask {
             slot::check(Some(&existing), &server, &position)?;
             (position, None)
         } else {
-            let (consistent_point, snapshot) =
-                slot::create(&mut connection, &self.slot, self.is_failover).await?;
+            let (consistent_point, snapshot) = slot::creation::create(
+                &mut connection,
+                &self.endpoint,
+                &self.slot,
+                self.is_failover,
+            )
+            .await?;
             (
                 self.initial_position(&server, consistent_point),
                 Some(snapshot),
             )
         };
+        position.created = snapshot.is_some();
+        position.ensure_history(&self.publication);
         Ok(AcquiredSlot {
             connection,
             confirmed: position.lsn,
@@ -156,7 +173,8 @@ impl PgReplicationTask {
     }
 
     fn initial_position(&self, server: &PgSystemInfo, start_lsn: Lsn) -> PostgresCdcPosition {
-        let takes_snapshot = self.replaces || self.snapshot != PostgresSnapshot::Never;
+        let takes_snapshot =
+            self.replaces || (self.snapshot != PostgresSnapshot::Never && !self.skips_gap);
         let snapshot_state = takes_snapshot.then(|| PostgresSnapshotState {
             replaces: self.replaces,
             ..PostgresSnapshotState::default()
@@ -183,6 +201,7 @@ impl PgReplicationTask {
         requests: ResnapshotChannels,
         schemas: SchemaTracker,
     ) {
+        let resyncs = self.snapshot == PostgresSnapshot::WhenNeeded;
         match self
             .snapshot_and_start(acquired, &mut output, &progress, &schemas)
             .await
@@ -205,6 +224,7 @@ impl PgReplicationTask {
                     chunk_reader,
                     schemas,
                 );
+                decoder.resyncs = resyncs;
                 decoder.code_page = connection.code_page();
                 receiver_task.spawn(receiver::run(connection, progress, frames));
                 reader_task.spawn(reader.run());
@@ -214,7 +234,11 @@ impl PgReplicationTask {
                 receiver_task.join_next().await;
             }
             Err(CdcStopReason::Error(error)) => {
-                output.fail(with_drop_slot_hint(error, &self.slot)).await;
+                // A gap in the initial snapshot could recur with each new one.
+                let is_rollback = error.gap_details().is_some_and(|gap| gap.is_rollback);
+                output
+                    .fail(while_streaming(error, resyncs && is_rollback))
+                    .await;
             }
             Err(CdcStopReason::OutputClosed) => {}
         }
@@ -230,6 +254,14 @@ impl PgReplicationTask {
         let mut connection = acquired.connection;
         let mut catalog =
             PgCatalog::new(self.endpoint.clone(), acquired.database.into()).with_scope(&self.scope);
+        if self.skips_gap {
+            output.send_position(acquired.position.offset()).await?;
+        }
+        if let Some(check) = HistoryCheck::new(&acquired.position, acquired.confirmed) {
+            connection = self
+                .check_history(connection, check, acquired.position.lsn, progress)
+                .await?;
+        }
         if acquired.position.copy.is_some() {
             let snapshot = acquired.snapshot;
             self.take_snapshot(
@@ -241,9 +273,42 @@ impl PgReplicationTask {
             .await?;
         }
         let from = output.base().lsn;
-        self.start_streaming(&mut connection, from, progress)
+        self.start_streaming(&mut connection, from, from, progress)
             .await?;
         Ok((connection, catalog))
+    }
+
+    /// Returns a new connection to the server that was checked, because a connection can stream only once.
+    async fn check_history(
+        &self,
+        mut connection: PgWireConnection,
+        check: HistoryCheck,
+        position: Lsn,
+        progress: &ReplicationProgress,
+    ) -> Result<PgWireConnection, CdcStopReason> {
+        const START_TIME: &str = "SELECT pg_postmaster_start_time()";
+        let started_at = connection
+            .query(START_TIME)
+            .await
+            .map_err(ConnectorError::from)?;
+        let confirmed = self
+            .start_streaming(&mut connection, check.start(), position, progress)
+            .await?;
+        check.run(connection, confirmed).await?;
+
+        let mut connection = self.endpoint.connect(PgSessionMode::Replication).await?;
+        if connection
+            .query(START_TIME)
+            .await
+            .map_err(ConnectorError::from)?
+            != started_at
+        {
+            return Err(
+                ConnectorError::reopen("the server has restarted; checking it again").into(),
+            );
+        }
+        progress.is_history_in_doubt.send_replace(false);
+        Ok(connection)
     }
 
     async fn take_snapshot(
@@ -281,13 +346,14 @@ impl PgReplicationTask {
     }
 
     /// Starts streaming once no other session holds the slot, unless the slot has advanced past
-    /// `from`.
+    /// `position`. Returns the slot's confirmed LSN.
     async fn start_streaming(
         &self,
         connection: &mut PgWireConnection,
         from: Lsn,
+        position: Lsn,
         progress: &ReplicationProgress,
-    ) -> Result<(), CdcStopReason> {
+    ) -> Result<Lsn, CdcStopReason> {
         let command = format!(
             "START_REPLICATION SLOT {} LOGICAL {from} (proto_version '1', publication_names {}, messages 'true')",
             name(&self.slot),
@@ -305,10 +371,10 @@ impl PgReplicationTask {
             let mut current = current.ok_or_else(receiver::stream_ended)?;
             // Do not report this session as the one that holds the slot.
             current.active_pid = current.active_pid.filter(|_| !is_acquired);
-            slot::check_not_advanced(&current, &self.slot, from)?;
+            slot::check_not_advanced(&current, &self.slot, position)?;
             if is_acquired {
                 progress.slot_warning.send_replace(None);
-                return Ok(());
+                return Ok(current.confirmed);
             }
             owner = current.active_pid;
             slot::evict_hung_owner(&mut catalog, &self.slot).await;

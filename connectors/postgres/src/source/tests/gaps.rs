@@ -169,19 +169,14 @@ async fn check_newer_publication(server: &PostgresTestServer) {
     let (_, position) = read(&mut source, 1).await;
     source.close().await.unwrap();
     fixture.run("INSERT INTO t VALUES (2)");
-    let (name, newer) = (fixture.name.clone(), format!("{}_younger", fixture.name));
+    let newer = format!("{}_younger", fixture.name);
     fixture.run(&format!("CREATE PUBLICATION {newer} FOR TABLE t"));
     fixture.config.publication_name = Some(newer);
     let mut source = fixture.open(Some(position)).await.unwrap();
     let error = timeout(TIMEOUT, source.read(LIMIT)).await.unwrap();
     let error = error.unwrap_err();
     assert!(error.is_gap(), "{}", error.report());
-    let expected_hint = format!("SELECT pg_drop_replication_slot('{name}')");
-    assert!(
-        error.remedy().unwrap().contains(&expected_hint),
-        "{}",
-        error.report()
-    );
+    assert!(error.remedy().unwrap().contains("request a new snapshot"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

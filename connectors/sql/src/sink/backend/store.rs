@@ -10,6 +10,7 @@ use hermod_sdk::{
 };
 
 use super::origins::{OtherWriter, TableOriginSet};
+use super::stream_offset::WritePath;
 use crate::{
     name::{SqlTableName, TableNameTemplate},
     sink::model::{
@@ -27,6 +28,11 @@ pub trait SqlSinkDatabase: Send + Sync + 'static {
 
     /// Connects, and creates the offset table if it is missing and creating it is allowed.
     async fn connect(&self) -> Result<Self::Store, ConnectorError>;
+
+    /// Returns the server and the database, without credentials, if a secret may name them.
+    fn location(&self) -> String {
+        String::new()
+    }
 
     /// Returns how many further connections may load the tables of a copy and build their indexes.
     fn job_connections(&self) -> usize {
@@ -286,16 +292,17 @@ pub trait SqlSinkConnection: Send + 'static {
     /// In one round trip, runs a whole transaction: moves the offset to the end of the batch, runs the
     /// steps, checks that `tables` are as they were described, and commits.
     ///
-    /// Returns `false`, having written nothing, if the batch needs [`begin`](Self::begin): for example,
-    /// if some of it is committed already, a table was altered, or this writer is fenced.
+    /// Returns `None`, having written nothing, if the batch needs [`begin`](Self::begin): for example,
+    /// if the offset is not `confirmed`, a table was altered, or this writer is fenced.
     async fn commit_pipelined(
         &mut self,
         _cx: &SinkContext,
         _batch: &Batch,
+        _confirmed: u64,
         _steps: &[SqlWriteStep<'_>],
         _tables: &[&SqlTargetTable],
-    ) -> Result<bool, SqlTransactionError> {
-        Ok(false)
+    ) -> Result<Option<WritePath>, SqlTransactionError> {
+        Ok(None)
     }
 
     /// Starts a transaction that empties tables outside any batch, and thus has no offset.

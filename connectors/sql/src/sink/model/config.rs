@@ -23,6 +23,30 @@ pub fn infer_columns_edition() -> serde_json::Value {
     })
 }
 
+/// Returns the `x-edition` rule of the sinks' `on_wider_key`.
+pub fn wider_key_edition() -> serde_json::Value {
+    serde_json::json!({
+        "since": 3,
+        "default": "refuse",
+        "without": "columns",
+        "effect": "a table in which a changed row could double is refused",
+    })
+}
+
+/// What to do with a table whose key has more columns than its source's.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum SqlWiderKey {
+    /// Write to it, with a warning unless the source sends old rows.
+    #[default]
+    Warn,
+    /// Refuse it unless the source sends old rows.
+    Refuse,
+    /// Find its rows by the source's key, which must be unique in it.
+    SourceKey,
+}
+
 /// How messages are mapped to table rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
@@ -107,6 +131,8 @@ pub struct SqlWriteSettings {
     pub rounds_file_times: bool,
     /// Whether source tables share a target if `route` gives them the same name.
     pub merge_tables: bool,
+    /// What to do with a table whose key is wider than its source's.
+    pub on_wider_key: SqlWiderKey,
     /// Selects the target table for each message.
     pub route: TableNameTemplate,
     /// How message fields map to columns.

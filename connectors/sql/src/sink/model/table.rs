@@ -83,6 +83,7 @@ impl SqlTableColumn {
 
 /// A table in the target database.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct SqlTargetTable {
     /// The table's name.
     pub name: SqlTableName,
@@ -112,14 +113,29 @@ pub struct SqlTargetTable {
     pub allows_bulk_load: bool,
     /// Whether the key's constraint is deferrable, so that an upsert cannot use it.
     pub has_deferrable_key: bool,
+    /// Whether `key` is only a part of the table's, so that no index enforces it.
+    pub has_narrowed_key: bool,
+    /// Which of the sink's rows its row security lets the sink see. Only PostgreSQL has such.
+    pub row_security: Option<RowVisibility>,
     /// Whether other tables, which are not its partitions, inherit from it.
     pub has_inheritors: bool,
+    /// What its row security is sure to keep the sink from doing. Only PostgreSQL has such.
+    pub commands_without_policy: Vec<String>,
     /// Names of the triggers and rules that a replica skips with a warning. Only PostgreSQL has such.
     pub skippable_triggers: Vec<String>,
     /// The extension that it belongs to. Only PostgreSQL has such.
     pub extension: Option<String>,
     /// What else happens when its rows change.
     pub effects: TableSideEffects,
+}
+
+/// Whether the policies of a table show a user the rows that they let that user write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RowVisibility {
+    /// A row that is not found does not exist.
+    All,
+    /// Such a row may be hidden.
+    Unknown,
 }
 
 /// The triggers of a table, and the foreign keys that reference it.
@@ -168,7 +184,10 @@ impl SqlTargetTable {
             versions: None,
             allows_bulk_load: true,
             has_deferrable_key: false,
+            has_narrowed_key: false,
+            row_security: None,
             has_inheritors: false,
+            commands_without_policy: Vec::new(),
             skippable_triggers: Vec::new(),
             extension: None,
             effects: TableSideEffects::default(),
@@ -185,6 +204,21 @@ impl SqlTargetTable {
             }
         }
         self
+    }
+
+    /// Returns the table with its rows found by some of its key's columns.
+    pub(crate) fn with_narrowed_key(&self, key: &[usize]) -> Self {
+        let names: Vec<_> = key
+            .iter()
+            .map(|index| self.columns[*index].spec.name.to_string())
+            .collect();
+        let table = Self {
+            key: Vec::new(),
+            has_narrowed_key: true,
+            allows_bulk_load: false,
+            ..self.clone()
+        };
+        table.with_key(&names)
     }
 
     /// Returns whether the table has a trigger, or is on either side of a foreign key.

@@ -4,11 +4,12 @@ use std::{ops::Range, sync::Arc};
 
 use async_trait::async_trait;
 use hermod_connectors_kit::offset::LockedSqlOffset;
-use hermod_sdk::{Batch, SinkContext, SinkRecord};
+use hermod_sdk::{Batch, SinkRecord};
 
 use super::bisect::BisectTransaction;
 use crate::sink::{
     backend::store::SqlSinkConnection,
+    backend::stream_offset::WatchedContext,
     model::{
         error::{SqlTransactionError, TableWriteFault},
         step::SqlStatementKind,
@@ -25,7 +26,7 @@ use crate::sink::{
 /// A batch's open transaction.
 pub(crate) struct OpenBatchTransaction<'a, S> {
     pub(crate) store: &'a mut S,
-    pub(crate) cx: &'a SinkContext,
+    pub(crate) cx: &'a WatchedContext,
     pub(crate) batch: &'a Batch,
     pub(crate) offset: LockedSqlOffset,
     /// The records that are not committed yet, and the change that each makes.
@@ -46,7 +47,7 @@ pub(crate) enum TransactionOperation {
 impl<S: SqlSinkConnection> OpenBatchTransaction<'_, S> {
     /// Replays the transaction after a trigger rolled back all of it when rejecting a row.
     async fn redo(&mut self) -> Result<(), SqlTransactionError> {
-        if self.store.begin(self.cx, self.batch).await? != self.offset {
+        if self.cx.begin(&mut *self.store, self.batch).await? != self.offset {
             // Another writer committed in the meantime.
             return Err(SqlTransactionError::NeedsFallback);
         }

@@ -32,6 +32,8 @@ pub(crate) struct SqlRowChange<'a> {
     pub(crate) cells: Vec<SqlRowCell<'a>>,
     /// The whole old row, if that is what identifies the row because the table has no key.
     pub(crate) old_row: Option<Vec<SqlRowCell<'a>>>,
+    /// The delete of the row under its old key, if the change moves it.
+    pub(crate) departure: Option<Box<Self>>,
 }
 
 /// Whether the target's foreign keys and triggers act on a change.

@@ -81,7 +81,10 @@ pub(crate) fn coalesce<'a>(
     direct: bool,
 ) -> Vec<SqlWriteStep<'a>> {
     let mut steps = Vec::new();
-    let changes: Vec<&SqlRowChange<'a>> = changes.iter().flatten().collect();
+    let with_departure =
+        |change: &'a SqlRowChange<'a>| change.departure.as_deref().into_iter().chain([change]);
+    let changes: Vec<&SqlRowChange<'a>> =
+        changes.iter().flatten().flat_map(with_departure).collect();
     let is_truncate =
         |change: &&SqlRowChange<'_>| matches!(change.operation, RowOperation::Truncate { .. });
     for part in changes.chunk_by(|one, b| is_truncate(one) == is_truncate(b)) {
@@ -385,7 +388,7 @@ impl<'a> TableChangeGroup<'a> {
                 SqlStatementKind::Insert
             } else if !row.is_alive {
                 SqlStatementKind::Update
-            } else if is_complete {
+            } else if is_complete && !self.table.has_narrowed_key {
                 SqlStatementKind::Upsert
             } else {
                 SqlStatementKind::Patch

@@ -5,6 +5,7 @@ pub(crate) mod body;
 mod configured;
 mod conform;
 mod empty_strings;
+mod moves;
 mod role;
 
 use std::{borrow::Cow, collections::HashSet, sync::Arc};
@@ -27,7 +28,7 @@ use crate::{
         model::{
             config::{
                 SOFT_DELETE_COLUMN, SqlDelete, SqlDialect, SqlMapping, SqlNewColumn,
-                SqlUnsupportedValue, SqlWriteSettings,
+                SqlUnsupportedValue, SqlWiderKey, SqlWriteSettings,
             },
             configured::ConfiguredTable,
             history,
@@ -42,6 +43,8 @@ use crate::{
         },
     },
 };
+
+pub(crate) use moves::WiderKey;
 
 /// The mapping from one row schema to one table.
 #[derive(Clone, Debug)]
@@ -82,6 +85,10 @@ pub(crate) struct SqlTableMapping {
     is_keyless: bool,
     /// Whether the table's key has a column that an update at the source can change.
     has_mutable_key: bool,
+    /// Whether an old row then has the key of the row to remove, and no other source row can have that.
+    follows_moves: bool,
+    /// Whether the table was admitted on the condition that updates have that key.
+    requires_old_key: bool,
     /// Whether rows are replaced by a key that ignores case, although the source's type does not.
     pub(crate) has_caseless_key: bool,
     /// Whether the rows are captured ones, which the sink applies as a replica.
@@ -207,6 +214,8 @@ impl SqlTableMapping {
                 .all(|index| sources[*index].is_none() && table.columns[*index].has_default);
         let is_mutable = |index: &usize| sources[*index].is_some_and(|source| !source.key);
         let has_mutable_key = is_auto && table.key.iter().any(is_mutable);
+        let follows_moves =
+            WiderKey::of(&table, message, settings).is_some_and(|key| !key.has_computed_column);
         let soft_delete_column =
             (settings.on_delete == SqlDelete::Mark).then(|| table.column_index(SOFT_DELETE_COLUMN));
         Self {
@@ -235,6 +244,8 @@ impl SqlTableMapping {
             alters_columns: row_schema.is_some() && !settings.ignores_schema_changes(),
             is_keyless,
             has_mutable_key,
+            follows_moves,
+            requires_old_key: follows_moves && settings.on_wider_key == SqlWiderKey::Refuse,
             has_caseless_key: is_auto
                 && !settings.insert_only
                 && merges_keys(&table, &sources, message),
@@ -310,7 +321,6 @@ impl SqlTableMapping {
         }
         if is_changed && old_row.is_none() {
             self.check_key(is_delete, &cells)?;
-            self.check_moved_key(message, &cells, findings);
         }
         if let Some(soft_delete_column) = self.soft_delete_column {
             cells[soft_delete_column] =
@@ -322,16 +332,19 @@ impl SqlTableMapping {
             (true, SqlDelete::Mark) => RowOperation::SoftDelete,
             (true, _) => RowOperation::Delete,
             (false, _) => RowOperation::Write {
-                is_new: !is_changed,
+                is_new: !is_changed && !self.table.has_narrowed_key,
             },
         };
-        Ok(Some(SqlRowChange {
+        let mut change = SqlRowChange {
             mapping: self,
             operation,
             role: self.role(message, operation, &cells),
             cells,
             old_row,
-        }))
+            departure: None,
+        };
+        change.departure = self.departure(message, &change, findings);
+        Ok(Some(change))
     }
 
     fn decode_event<'a>(
@@ -356,6 +369,7 @@ impl SqlTableMapping {
             role: self.role(message, operation, &cells),
             cells,
             old_row: None,
+            departure: None,
         })
     }
 
@@ -537,34 +551,6 @@ impl SqlTableMapping {
                 &self.table.columns[versions.from].domain,
             );
             cells[versions.to] = history::valid_to_cell(message, is_inferred(message));
-        }
-    }
-
-    /// I12: reports an update that changes the table's key, and thus leaves the old row behind.
-    fn check_moved_key(
-        &self,
-        message: &Message,
-        cells: &[RawCell<'_>],
-        findings: &mut DecodeFindings<'_>,
-    ) {
-        let is_update = self.has_mutable_key && message.operation == Operation::Update;
-        let Some(before) = message.before.as_deref().filter(|_| is_update) else {
-            return;
-        };
-        let mut old = vec![RawCell::Absent; cells.len()];
-        let has_moved = parse_fields(&self.fields, before, &mut old).is_ok()
-            && self
-                .table
-                .key
-                .iter()
-                .any(|at| old[*at] != RawCell::Absent && old[*at] != cells[*at]);
-        if has_moved {
-            let detail = format!(
-                "an update changed the key of table `{}`, which is not the source's, so the old row \
-                 remains; give the table the source's key",
-                self.table.name
-            );
-            findings.notices.diverged(message, detail);
         }
     }
 

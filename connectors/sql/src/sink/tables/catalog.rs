@@ -60,6 +60,7 @@ pub(crate) struct SqlTableCatalog {
     /// Incremented whenever a table changes, which invalidates its mappings.
     pub(crate) version: u64,
     mappings: MappingCache,
+    pub(super) narrowed: super::wider_key::NarrowedTables,
     pub(crate) origins: OriginLedger,
     /// Whether the cache may hold a problem that a user can fix.
     pub(crate) has_failure: bool,
@@ -353,6 +354,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         if row_schema.is_some() && !are_inferred {
             self.follow_schema(&mut known, message, columns, is_first)
                 .await?;
+            known = self.admit_wider_key(known, message)?;
         }
 
         let mut mapping = SqlTableMapping::new(&known, message, settings);

@@ -21,6 +21,17 @@ pub(super) fn table_hazards(
         .filter_map(|column| column_hazard(table, column, source))
         .collect();
 
+    if !table.commands_without_policy.is_empty()
+        && !settings.insert_only
+        && source.is_from_database_server()
+    {
+        hazards.push(format!(
+            "row security gives the sink no policy for {} on table `{}`, so changes that need one become \
+             dead letters; create the policies, or give the sink's user BYPASSRLS",
+            table.commands_without_policy.join(" or "),
+            table.name
+        ));
+    }
     if settings.is_replica() && source.is_from_database_server() {
         hazards.extend(table.deferrable_indexes.iter().map(|index| {
             format!(

@@ -15,7 +15,7 @@ use super::{catalog::SqlTableCatalog, deadline::WriteDeadline, target::TableMana
 use crate::{
     name::SqlTableName,
     sink::{
-        backend::{origins::source_hash, store::SqlSinkConnection},
+        backend::{origins::source_hash, store::SqlSinkConnection, stream_offset::WatchedContext},
         model::config::SqlWriteSettings,
     },
 };
@@ -92,12 +92,12 @@ fn decode(bytes: &[u8]) -> Result<Vec<PendingDefinition>, ConnectorError> {
 /// nothing, even while an earlier attempt is still running.
 pub(crate) struct DefinitionApplier<'a> {
     settings: &'a SqlWriteSettings,
-    cx: &'a SinkContext,
+    cx: &'a WatchedContext,
     catalog: SqlTableCatalog,
 }
 
 impl<'a> DefinitionApplier<'a> {
-    pub(crate) fn new(settings: &'a SqlWriteSettings, cx: &'a SinkContext) -> Self {
+    pub(crate) fn new(settings: &'a SqlWriteSettings, cx: &'a WatchedContext) -> Self {
         Self {
             settings,
             cx,

@@ -226,7 +226,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
     ) -> Result<bool, TableResolveError> {
         self.store.set_schema_lock(self.cx, true).await?;
         // I5: this fails if the writer is fenced.
-        let committed = self.store.begin(self.cx, self.batch).await?.last;
+        let committed = self.cx.begin(&mut *self.store, self.batch).await?.last;
         let result = self.rename_in_transaction(known, event, committed).await;
         let statement = match &result {
             Ok(_) => "COMMIT",
@@ -357,7 +357,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
 
     async fn fill(&mut self, step: SqlWriteStep<'_>, seq: u64) -> Result<(), TableResolveError> {
         // I5: the lock on the offset keeps any other writer from committing later rows.
-        let committed = self.store.begin(self.cx, self.batch).await?.last;
+        let committed = self.cx.begin(&mut *self.store, self.batch).await?.last;
         let steps = [step];
         let mut result = Ok(());
         if committed < Some(seq) {

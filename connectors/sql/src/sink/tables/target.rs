@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use hermod_sdk::{
     Batch, Column, ColumnKind, ConnectorError, ErrorCause, ErrorKind, Message, Operation,
-    SchemaChangePolicy, SinkContext, TableEvent, internal::TableNotices,
+    SchemaChangePolicy, TableEvent, internal::TableNotices,
 };
 
 use super::{
     catalog::{SqlTableCatalog, TableResolveError},
     deadline::WriteDeadline,
 };
+use crate::sink::backend::stream_offset::WatchedContext;
 use crate::{
     name::SqlTableName,
     sink::{
@@ -36,7 +37,7 @@ pub(crate) struct TableManager<'a, S> {
     pub(crate) catalog: &'a mut SqlTableCatalog,
     pub(crate) notices: &'a mut TableNotices,
     pub(crate) settings: &'a SqlWriteSettings,
-    pub(crate) cx: &'a SinkContext,
+    pub(crate) cx: &'a WatchedContext,
     pub(crate) batch: &'a Batch,
     pub(crate) deadline: &'a WriteDeadline,
 }
@@ -64,10 +65,10 @@ pub(crate) async fn end_transaction<S: SqlSinkConnection>(
 /// Returns the last sequence number that is committed. I5: fails if this writer is fenced.
 pub(crate) async fn read_committed<S: SqlSinkConnection>(
     store: &mut S,
-    cx: &SinkContext,
+    cx: &WatchedContext,
     batch: &Batch,
 ) -> Result<Option<u64>, ConnectorError> {
-    let offset = store.begin(cx, batch).await?;
+    let offset = cx.begin(store, batch).await?;
     end_transaction(store, "ROLLBACK").await?;
     Ok(offset.last)
 }

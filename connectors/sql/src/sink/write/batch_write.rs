@@ -14,8 +14,8 @@ mod streaming;
 
 use hermod_connectors_kit::outcome::{TransactionProgress, batch_outcome, offset_to_commit};
 use hermod_sdk::{
-    Batch, ConnectorError, ErrorKind, Operation, RecordOutcome, SinkContext, SinkRecord,
-    SinkWriteResult, TableEvent, internal::TableNotices,
+    Batch, ConnectorError, ErrorKind, Operation, RecordOutcome, SinkRecord, SinkWriteResult,
+    TableEvent, internal::TableNotices,
 };
 
 use self::{
@@ -29,6 +29,7 @@ use super::{
 };
 use crate::sink::{
     backend::store::SqlSinkConnection,
+    backend::stream_offset::{WatchedContext, WritePath},
     model::{
         config::{SqlDialect, SqlWriteSettings},
         error::SqlTransactionError,
@@ -72,8 +73,6 @@ pub(crate) struct SqlSinkState {
     pub(crate) batch_limit: AdaptiveBatchLimit,
     dropped_fields: DroppedFieldLog,
     pub(crate) notices: TableNotices,
-    /// The offset that the target has confirmed since the sink was opened.
-    pub(crate) confirmed: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,6 +95,14 @@ impl SqlWriteStrategy {
     fn is_plain_insert(self) -> bool {
         matches!(self, Self::Streamed | Self::Direct)
     }
+
+    fn path(self) -> WritePath {
+        match self {
+            Self::Streamed => WritePath::Streamed,
+            Self::Direct | Self::Coalesced | Self::Rewrite => WritePath::Transaction,
+            Self::Bisect | Self::BisectDeferred => WritePath::Search,
+        }
+    }
 }
 
 /// The state of writing one batch.
@@ -105,7 +112,7 @@ pub(crate) struct SqlBatchWrite<'a, S> {
     /// The highest sequence number that may be committed. `None` on a new connection.
     pub(crate) highest_seq: &'a mut Option<u64>,
     pub(crate) settings: &'a SqlWriteSettings,
-    pub(crate) cx: &'a SinkContext,
+    pub(crate) cx: &'a WatchedContext,
     pub(crate) state: &'a mut SqlSinkState,
     pub(crate) deadline: &'a WriteDeadline,
     /// Set if the indexes of new tables are built in the background.
@@ -181,7 +188,6 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             }
             start += count;
             if start == total {
-                self.state.confirmed = self.state.confirmed.max(Some(batch.token.last));
                 return Ok(SinkWriteResult::All);
             }
         }
@@ -220,10 +226,6 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         let mut committed = None;
         if self.highest_seq.is_none_or(|highest| first <= highest) {
             committed = read_committed(&mut *self.store, self.cx, batch).await?;
-            if committed < self.state.confirmed {
-                self.state.confirmed = committed;
-                self.state.notices.rolled_back();
-            }
         }
         *self.highest_seq = (*self.highest_seq)
             .max(committed)
@@ -423,7 +425,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         }
 
         let store = &mut *self.store;
-        let offset = store.begin(self.cx, batch).await?;
+        let offset = self.cx.begin(store, batch).await?;
         let unwritten = offset.unwritten(batch);
         let mappings = &mappings[batch.records.len() - unwritten.len()..];
         let bodies = bodies(&unwritten, mappings);
@@ -476,7 +478,11 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         let written = &changes[..progress.count];
         merged_keys::report(&unwritten, written, is_direct, &mut self.state.notices);
         match offset_to_commit(batch, offset.last, &unwritten, &progress) {
-            Some((last, position)) => self.store.commit(self.cx, batch, last, position).await?,
+            Some(end) => {
+                self.cx
+                    .commit(&mut *self.store, batch, end, strategy.path())
+                    .await?;
+            }
             None => self.store.execute("ROLLBACK").await?,
         }
         if written.iter().any(Option::is_some) {

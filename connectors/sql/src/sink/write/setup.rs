@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use hermod_sdk::{ConnectorError, ErrorKind, SinkContext};
+use hermod_sdk::{ConnectorError, ErrorKind};
 
 use super::job_connections::JobConnections;
 use crate::sink::{
-    backend::{origins::COPY_SINK_ID, store::SqlSinkDatabase},
+    backend::{origins::COPY_SINK_ID, store::SqlSinkDatabase, stream_offset::WatchedContext},
     model::config::{SqlDialect, SqlWriteSettings},
 };
 
@@ -14,7 +14,7 @@ pub(super) struct SqlSinkSetup<D: SqlSinkDatabase> {
     pub(super) database: D,
     pub(super) jobs: JobConnections<D::Store>,
     pub(super) settings: SqlWriteSettings,
-    pub(super) cx: SinkContext,
+    pub(super) cx: WatchedContext,
     /// The time limit of one operation.
     pub(super) limit: Duration,
 }

@@ -3,8 +3,9 @@
 use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use hermod_sdk::{
-    Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, Message, RecordOutcome,
-    SinkContext, SinkWriteResult, TableNotice, TargetRowId, internal::BlockPreload,
+    Batch, BatchToken, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, Message,
+    RecordOutcome, SinkContext, SinkHost, SinkWriteResult, TableNotice, TargetRowId,
+    internal::BlockPreload,
 };
 use tokio::time::{Instant, timeout};
 
@@ -16,10 +17,16 @@ use super::{
     setup::{SqlSinkSetup, timed_out},
 };
 use crate::sink::{
-    backend::store::{SqlSinkConnection, SqlSinkDatabase},
+    backend::{
+        store::{SqlSinkConnection, SqlSinkDatabase},
+        stream_offset::WatchedContext,
+    },
     model::config::{SqlMapping, SqlWriteSettings},
     rows::{documents::identify_documents, key_change::KeyChanges},
-    tables::{catalog::SqlTableCatalog, deadline::WriteDeadline, pending_definitions},
+    tables::{
+        catalog::SqlTableCatalog, deadline::WriteDeadline, pending_definitions,
+        target::read_committed,
+    },
 };
 
 /// Idle time after which a connection is pinged before use. Servers close connections that stay
@@ -82,12 +89,17 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         database: D,
         settings: SqlWriteSettings,
         cx: SinkContext,
+        host: &SinkHost,
         limit: Duration,
     ) -> Result<Self, ConnectorError> {
         let mut store = database.connect().await?;
         let acquired = timeout(limit, store.acquire_offsets(&cx)).await;
         let committed =
             acquired.map_err(|_| timed_out("acquiring the sink's offsets", limit))??;
+
+        let cx = WatchedContext::new(cx, host);
+        let own = committed.iter().find(|offset| offset.stream == cx.stream);
+        cx.observe_on_open(&database.location(), own.map(|offset| offset.last));
 
         let setup = Arc::new(SqlSinkSetup {
             jobs: JobConnections::new(database.job_connections()),
@@ -166,6 +178,18 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
     /// Writes a batch and its committed offset in one transaction, or in several if it contains a
     /// schema change.
     pub async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        loop {
+            if self.setup.cx.pass_over_loss() {
+                self.state.notices.rolled_back();
+            }
+            let result = self.write_once(batch).await;
+            if result.is_ok() || !self.setup.cx.has_own_loss() {
+                return result;
+            }
+        }
+    }
+
+    async fn write_once(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let messages = batch.records.iter().map(|record| &record.message);
         let mut session = self.take_session_for(messages).await?;
         session.catalog.expire();
@@ -379,6 +403,31 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
             self.session = Some(self.finish_definitions().await?);
         }
         self.setup.jobs.close_idle().await;
+        if self.setup.cx.watch().take_check_request() {
+            self.check_offset().await?;
+        }
+        Ok(())
+    }
+
+    async fn check_offset(&mut self) -> Result<(), ConnectorError> {
+        let mut session = self.take_session().await?;
+        let SqlSinkSetup { cx, limit, .. } = &*self.setup;
+        let empty = Batch {
+            records: Vec::new(),
+            token: BatchToken {
+                stream: cx.stream.clone(),
+                epoch: cx.epoch,
+                first: 0,
+                last: 0,
+                position: None,
+            },
+        };
+        timeout(*limit, read_committed(&mut session.store, cx, &empty))
+            .await
+            .map_err(|_| timed_out("reading the sink's offset", *limit))??;
+
+        session.last_used = Instant::now();
+        self.session = Some(session);
         Ok(())
     }
 
@@ -401,7 +450,8 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         let mut session = self.take_session().await?;
         let rewound = timeout(self.setup.limit, session.store.rewind(&self.setup.cx, last)).await;
         rewound.map_err(|_| timed_out("rewinding the sink's offset", self.setup.limit))??;
-        (self.session, self.state.confirmed) = (Some(session), last);
+        self.setup.cx.watch().reset(last);
+        self.session = Some(session);
         Ok(())
     }
 }

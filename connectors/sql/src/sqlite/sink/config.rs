@@ -14,7 +14,8 @@ use crate::{
     name::TableNameTemplate,
     sink::{
         SqlApplyMode, SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
-        config::{SqlDialect, SqlWriteSettings, infer_columns_edition},
+        SqlWiderKey,
+        config::{SqlDialect, SqlWriteSettings, infer_columns_edition, wider_key_edition},
         history::check_history,
     },
 };
@@ -83,6 +84,13 @@ pub struct SqliteSinkOptions {
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub merge_tables: bool,
+    /// What to do if a table's key has more columns than its source's, as when it is partitioned, and the
+    /// source sends no old rows: `refuse` the table, `warn`, or find rows by the `source_key` if that is unique
+    /// in the table. `refuse` by default since edition 3, and `warn` before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true, "x-edition" = wider_key_edition()))]
+    #[schemars(extend("x-role" = ["operational"]))]
+    pub on_wider_key: Option<SqlWiderKey>,
     /// How deletes are applied: `delete`, `ignore`, or `mark`, which sets the row's `_deleted`
     /// column to 1. With any value other than `delete`, truncates at the source are not applied.
     #[serde(default)]
@@ -134,6 +142,7 @@ impl SqliteSinkOptions {
             on_schema_change: SchemaChangePolicy::default(),
             on_unsupported_value: SqlUnsupportedValue::default(),
             merge_tables: false,
+            on_wider_key: None,
             on_delete: SqlDelete::default(),
             apply_as: None,
             history: None,
@@ -159,6 +168,7 @@ impl SqliteSinkOptions {
             // Its times are text, which has room for any digits.
             rounds_file_times: false,
             merge_tables: self.merge_tables,
+            on_wider_key: self.on_wider_key.unwrap_or_default(),
             dialect: SqlDialect::Sqlite,
             on_delete: self.on_delete,
             apply_as: self.apply_as,

@@ -23,8 +23,8 @@ impl MongodbReader {
             .time()
             .map_or_else(|| "the stored position".to_owned(), |time| time.to_string());
         ConnectorError::gap(format!(
-            "changes to `{name}` since {since} {explanation}; set `snapshot: when_needed` to take a \
-             new snapshot"
+            "changes to `{name}` since {since} {explanation}; request a new snapshot, or set \
+             `snapshot: when_needed`"
         ))
     }
 

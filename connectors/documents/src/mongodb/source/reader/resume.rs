@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bson::{Timestamp, raw::RawBson, rawdoc};
-use hermod_sdk::{ConnectorError, ErrorKind};
+use hermod_sdk::{ConnectorError, ErrorKind, GapRemedy};
 use tokio::time::timeout;
 
 use super::{MongodbReader, now_ms};
@@ -38,6 +38,16 @@ impl MongodbReader {
         }
         if !truncates {
             self.position.round = 0;
+        }
+        self.emit_position();
+        Ok(())
+    }
+
+    /// Moves the position to the present at a user's request, whatever `snapshot` says.
+    pub(super) async fn skip_gap(&mut self, remedy: GapRemedy) -> Result<(), ConnectorError> {
+        self.start_stream().await?;
+        if remedy == GapRemedy::Snapshot {
+            self.begin_snapshot(Vec::new(), true);
         }
         self.emit_position();
         Ok(())

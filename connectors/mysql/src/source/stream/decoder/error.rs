@@ -15,7 +15,9 @@ pub(crate) enum BinlogStreamError {
     MissingTableMap,
     #[error("the server logged an incident, so changes are missing from its binlog")]
     Incident,
-    #[error("the file was replaced by another with the same name because the binlog was reset")]
+    #[error(
+        "the file was replaced by another with the same name because the binlog was reset or the server was restored"
+    )]
     FileReplaced,
     #[error(
         "a change to `{0}` was logged as a statement, which does not identify the affected rows"
@@ -47,24 +49,22 @@ impl BinlogStreamError {
                 // The corruption may have happened in transit.
                 ConnectorError::new(ErrorKind::Unavailable, message)
             }
-            Self::Decode(BinlogParseError::MissingColumnNames(_)) => {
-                ConnectorError::new(ErrorKind::Corrupt, message).with_remedy(
-                    "SET GLOBAL binlog_row_metadata = 'FULL', then take a new snapshot",
-                )
-            }
+            Self::Decode(BinlogParseError::MissingColumnNames(_)) => ConnectorError::gap(message)
+                .with_remedy("SET GLOBAL binlog_row_metadata = 'FULL', then take a new snapshot"),
             Self::StatementBased(_) => ConnectorError::gap(message)
                 .with_remedy("SET GLOBAL binlog_format = 'ROW', then take a new snapshot"),
             Self::PartialRow(_) => ConnectorError::gap(message)
                 .with_remedy("SET GLOBAL binlog_row_image = 'FULL', then take a new snapshot"),
-            Self::UnknownEvent(kind::PARTIAL_UPDATE) => {
-                ConnectorError::new(ErrorKind::Corrupt, message).with_remedy(
-                    "SET GLOBAL binlog_row_value_options = '', then take a new snapshot",
-                )
+            Self::UnknownEvent(kind::PARTIAL_UPDATE) => ConnectorError::gap(message)
+                .with_remedy("SET GLOBAL binlog_row_value_options = '', then take a new snapshot"),
+            Self::FileReplaced => {
+                ConnectorError::gap(message).with_gap_details(|gap| gap.is_rollback = true)
             }
-            Self::Incident | Self::FileReplaced | Self::RolledBack => ConnectorError::gap(message),
-            Self::Decode(_) | Self::UnknownEvent(_) | Self::MissingTableMap => {
-                ConnectorError::new(ErrorKind::Corrupt, message)
-            }
+            Self::Incident
+            | Self::RolledBack
+            | Self::Decode(_)
+            | Self::UnknownEvent(_)
+            | Self::MissingTableMap => ConnectorError::gap(message),
         }
     }
 }

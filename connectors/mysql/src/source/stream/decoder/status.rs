@@ -57,11 +57,9 @@ impl BinlogDecoder {
 
     /// Records that a table's copies are about to be truncated.
     pub(crate) fn reset(&mut self, table: &TableName, reason: &str) {
-        let count = self.position.diverged.len();
         self.position.diverged.retain(|(other, _)| other != table);
-        if self.position.diverged.len() < count {
-            self.notify(table, TableNoticeKind::Reset, reason);
-        }
+        // The workflow may have marked it too, as after a gap.
+        self.notify(table, TableNoticeKind::Reset, reason);
     }
 
     /// Queues a snapshot of a table whose copies have wrong rows, or marks it as diverged.

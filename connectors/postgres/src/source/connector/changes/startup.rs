@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use hermod_connectors_kit::connection::message_queue::PositionedMessages;
-use hermod_sdk::{ConnectorError, ErrorKind, SourceContext, Text};
+use hermod_sdk::{ConnectorError, ErrorKind, GapRemedy, SourceContext, Text};
 use tokio::{
     sync::{
         mpsc::{channel, unbounded_channel},
@@ -16,7 +16,6 @@ use super::{PgChangeSource, UnconfirmedTables};
 use crate::source::{
     PostgresCdcConfig, PostgresCdcPosition, PostgresSnapshot,
     catalog::{PgCatalog, layout::PublicationLayout, row_security},
-    error::gap,
     output::PgCdcOutput,
     position::{pages::PositionPager, pending::PendingSnapshotTables},
     progress::ReplicationProgress,
@@ -45,36 +44,37 @@ impl PgChangeSource {
         config: &PostgresCdcConfig,
         mut cdc_position: Option<PostgresCdcPosition>,
         cx: &SourceContext,
+        remedy: Option<GapRemedy>,
     ) -> Result<Self, ConnectorError> {
         let mut replication = config.replication_task(cx)?;
         // I12: the changes since a one-off copy are unknown, so its rows are replaced.
         if cdc_position.take_if(|it| it.once.is_some()).is_some() {
             replication.replaces = replication.snapshot != PostgresSnapshot::Never;
         }
-        let is_resync_requested = cdc_position
-            .as_ref()
-            .is_some_and(|cdc_position| cdc_position.anew);
-        let may_resync =
-            is_resync_requested || replication.snapshot == PostgresSnapshot::WhenNeeded;
-        let result = if is_resync_requested {
-            Err(gap("a new snapshot was requested"))
-        } else {
-            Self::start(
+        let is_anew = cdc_position.as_ref().is_some_and(|position| position.anew);
+        let (remedy, reason) = match remedy.or(is_anew.then_some(GapRemedy::Snapshot)) {
+            Some(remedy) => (remedy, "it was requested".to_owned()),
+            None => match Self::start(
                 replication.clone(),
                 &config.tables,
                 cdc_position,
                 cx.generation,
             )
             .await
+            {
+                Err(gap)
+                    if gap.is_gap() && replication.snapshot == PostgresSnapshot::WhenNeeded =>
+                {
+                    (GapRemedy::Snapshot, gap.to_string())
+                }
+                result => return result,
+            },
         };
-        match result {
-            Err(gap) if gap.is_gap() && may_resync => {
-                resync::drop_slot(&replication, &gap).await?;
-                replication.replaces = true;
-                Self::start(replication, &config.tables, None, cx.generation).await
-            }
-            result => result,
-        }
+
+        resync::drop_slot(&replication, remedy, &reason).await?;
+        replication.replaces = remedy == GapRemedy::Snapshot;
+        replication.skips_gap = remedy == GapRemedy::Accept;
+        Self::start(replication, &config.tables, None, cx.generation).await
     }
 
     #[expect(clippy::too_many_lines, reason = "connects the source to its tasks")]
@@ -97,7 +97,7 @@ impl PgChangeSource {
         let mut monitors = JoinSet::new();
         let mut schemas = schema_tracker(&replication, &state);
         let mut guard = PublicationGuard::new(catalog.with_new_session(), &spec, &state, &schemas);
-        let is_first = cdc_position.is_none() && !replication.replaces;
+        let is_first = cdc_position.is_none() && !replication.replaces && !replication.skips_gap;
         guard.check_at_start(is_first).await?;
         let guard_status = guard.status.clone();
         monitors.spawn(guard.run());
@@ -118,6 +118,9 @@ impl PgChangeSource {
         // The opening position may not have been delivered yet, so confirm nothing new to the
         // server.
         let progress = Arc::new(ReplicationProgress::starting_at(acquired.confirmed));
+        progress
+            .is_history_in_doubt
+            .send_replace(acquired.needs_history_check());
         let output = PgCdcOutput::new(sender, acquired.position.clone(), generation);
         let (retained_tx, retained) = watch::channel(RetainedWal::default());
         let slot_monitor = SlotMonitor {

@@ -64,7 +64,11 @@ impl<'a> OrderedOutput<'a> {
     pub(super) async fn finish(mut self, start_lsn: Lsn) -> Result<(), CdcStopReason> {
         self.drain_to(0).await?;
 
-        let end = PgCdcOffset::Stream(start_lsn, 0);
+        let end = PgCdcOffset::Stream(
+            start_lsn,
+            0,
+            self.output.base().history().unwrap_or_default(),
+        );
         if self.held_back.is_empty() {
             self.output.send_position(end).await?;
         }

@@ -68,7 +68,7 @@ impl PgoutputDecoder {
             }
             Some(ChunkRowDisposition::Nothing) | None => return Ok(()),
         }
-        let offset = PgCdcOffset::Stream(transaction.commit, context.number);
+        let offset = PgCdcOffset::Stream(transaction.commit, context.number, self.last_change);
         self.count_message()?;
         self.push_at(message, offset);
         Ok(())
@@ -328,7 +328,7 @@ impl PgoutputDecoder {
             let transaction = self.transaction.as_ref().ok_or_else(out_of_order)?;
             let mut context = change_context(&table, transaction);
             context.number += 1;
-            let offset = PgCdcOffset::Stream(transaction.commit, context.number);
+            let offset = PgCdcOffset::Stream(transaction.commit, context.number, self.last_change);
             let message = self
                 .encoder
                 .encode_delete(context, OldTuple::Key(key.tuple()));

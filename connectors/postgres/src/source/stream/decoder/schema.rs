@@ -470,7 +470,7 @@ impl PgoutputDecoder {
         let mut message = table_event_message(table, id.into(), event);
         message.event_time_ms = Some(transaction.time_ms);
         transaction.has_output = true;
-        let offset = PgCdcOffset::Stream(transaction.commit, count);
+        let offset = PgCdcOffset::Stream(transaction.commit, count, self.last_change);
         self.output.push(message, offset);
     }
 }

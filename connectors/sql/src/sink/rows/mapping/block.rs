@@ -13,7 +13,7 @@ impl SqlTableMapping {
     /// Returns the load of some blocks, unless a value would have to be dropped, checked or converted.
     pub(crate) fn block_load<'a>(&'a self, records: &'a [SinkRecord]) -> Option<SqlBlockLoad<'a>> {
         let sources = records.first()?.message.row()?.shape().columns();
-        if sources.is_empty() {
+        if sources.is_empty() || self.table.has_narrowed_key {
             return None;
         }
 

@@ -47,6 +47,8 @@ impl SqlTableMapping {
             alters_columns: false,
             is_keyless: false,
             has_mutable_key: false,
+            follows_moves: false,
+            requires_old_key: false,
             has_caseless_key: false,
             is_replica: false,
             checks_references: false,
@@ -129,6 +131,7 @@ impl SqlTableMapping {
             role: ApplyRole::Client,
             cells,
             old_row: None,
+            departure: None,
         })
     }
 }

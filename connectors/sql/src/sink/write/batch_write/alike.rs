@@ -62,7 +62,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             reason: reason.clone(),
             mapping,
         };
-        self.store.begin(self.cx, batch).await?;
+        self.cx.begin(&mut *self.store, batch).await?;
         let rejected = match self.find_alike(&batch.records, &first, length).await {
             Ok(rejected) => rejected,
             Err(SqlTransactionError::Other(error)) => return Err(error),

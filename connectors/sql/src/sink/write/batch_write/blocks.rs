@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use hermod_sdk::{Batch, BlockStream, BlockWriteResult, ConnectorError, SinkWriteResult};
 
-use super::{SqlBatchWrite, segment::resolve_tables, unavailable};
+use super::{SqlBatchWrite, segment::resolve_tables};
 use crate::sink::{
     backend::store::SqlSinkConnection,
+    backend::stream_offset::WritePath,
     model::error::SqlTransactionError,
     rows::mapping::SqlTableMapping,
     tables::target::end_transaction,
@@ -36,8 +37,8 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         }
 
         match self.attempt_blocks(batch, more, &mapping).await {
-            Ok(last) => {
-                self.record_loaded(batch, last);
+            Ok(()) => {
+                self.record_loaded(batch);
                 return Ok(BlockWriteResult::Written);
             }
             Err(SqlTransactionError::Other(error)) => return Err(error),
@@ -102,12 +103,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         let Ok(offset) = store.lock_offset(self.cx, batch).await else {
             return Ok(BlockWriteResult::Declined);
         };
-        // I12: after an error, the next write reads the offset again and reports the lost rows.
-        if offset.last < self.state.confirmed {
-            return Err(unavailable(
-                "the target has lost rows that it had committed",
-            ));
-        }
+        self.cx.watch().observe(offset.last)?;
         if offset.unwritten(batch).len() < batch.records.len() {
             return Ok(BlockWriteResult::Declined);
         }
@@ -116,12 +112,10 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             self.catalog.forget(&preload.mapping.target_name);
         }
         *self.highest_seq = (*self.highest_seq).max(Some(token.last));
-        match store
-            .commit(self.cx, batch, token.last, token.position.as_ref())
-            .await
-        {
+        let end = (token.last, token.position.as_ref());
+        match self.cx.commit(store, batch, end, WritePath::Blocks).await {
             Ok(()) => {
-                self.record_loaded(batch, token.last);
+                self.record_loaded(batch);
                 Ok(BlockWriteResult::Written)
             }
             Err(SqlTransactionError::Other(error)) => Err(error),
@@ -150,16 +144,15 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         Ok(is_loadable.then_some(mapping))
     }
 
-    /// Loads the blocks of `batch` and `more`. Returns the committed sequence number.
+    /// Loads the blocks of `batch` and `more`.
     async fn attempt_blocks(
         &mut self,
         batch: &Batch,
-
         more: &mut dyn BlockStream,
         mapping: &SqlTableMapping,
-    ) -> Result<u64, SqlTransactionError> {
+    ) -> Result<(), SqlTransactionError> {
         // I5: this fails for a fenced writer, and no other can commit until the transaction ends.
-        let offset = self.store.begin(self.cx, batch).await?;
+        let offset = self.cx.begin(&mut *self.store, batch).await?;
         if offset.unwritten(batch).len() < batch.records.len() {
             return Err(SqlTransactionError::NeedsFallback);
         }
@@ -184,13 +177,13 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         let token = loaded.token;
         // Beforehand, because a commit can succeed without its response arriving.
         *self.highest_seq = (*self.highest_seq).max(Some(token.last));
-        self.store
-            .commit(self.cx, batch, token.last, token.position.as_ref())
-            .await?;
-        Ok(token.last)
+        let end = (token.last, token.position.as_ref());
+        self.cx
+            .commit(&mut *self.store, batch, end, WritePath::Blocks)
+            .await
     }
 
-    fn record_loaded(&mut self, batch: &Batch, last: u64) {
+    fn record_loaded(&mut self, batch: &Batch) {
         let state = &mut *self.state;
         state.fast_path.record_success();
         state.fault_attribution.record_success();
@@ -198,6 +191,5 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         state
             .streaks
             .end(&batch.records, &SinkWriteResult::All, &mut state.notices);
-        state.confirmed = state.confirmed.max(Some(last));
     }
 }

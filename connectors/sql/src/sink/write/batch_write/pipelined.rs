@@ -21,13 +21,11 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         mappings: &[ResolvedTableMapping],
         is_direct: bool,
     ) -> Result<bool, SqlTransactionError> {
-        let is_new = self
-            .state
-            .confirmed
-            .zip(batch.records.first())
-            .is_some_and(|(confirmed, first)| confirmed < first.seq);
-        if !is_new
-            || !self.store.can_pipeline(batch)
+        let first = batch.records.first().map_or(0, |record| record.seq);
+        let Some(confirmed) = self.cx.watch().confirmed().filter(|last| *last < first) else {
+            return Ok(false);
+        };
+        if !self.store.can_pipeline(batch)
             || is_snapshot(batch)
             || merged_keys::are_possible(mappings)
         {
@@ -48,14 +46,14 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
 
         let distinct = by_definition(mappings);
         let tables: Vec<_> = distinct.values().map(|mapping| &*mapping.table).collect();
-        if !self
+        let committed = self
             .store
-            .commit_pipelined(self.cx, batch, &steps, &tables)
-            .await?
-        {
+            .commit_pipelined(self.cx, batch, confirmed, &steps, &tables);
+        let Some(path) = committed.await? else {
             return Ok(false);
-        }
+        };
 
+        self.cx.record_commit(batch.token.last, path);
         self.state.dropped_fields.report();
         if changes.iter().any(Option::is_some) {
             self.state.failing_tables.record_success();

@@ -11,8 +11,9 @@ use super::{
     is_snapshot,
 };
 use crate::sink::{
-    backend::store::SqlSinkConnection, model::error::SqlTransactionError,
-    rows::coalesce::plain_insert, tables::catalog::ResolvedTableMapping,
+    backend::store::SqlSinkConnection, backend::stream_offset::WritePath,
+    model::error::SqlTransactionError, rows::coalesce::plain_insert,
+    tables::catalog::ResolvedTableMapping,
 };
 
 impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
@@ -33,6 +34,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         let is_same = |mapping: &ResolvedTableMapping| matches!(mapping, Ok(Some(other)) if Arc::ptr_eq(first, other));
         mappings.len() > S::STREAM_PART_ROWS
             && self.store.can_stream_into(&first.table)
+            && !first.table.has_narrowed_key
             && is_snapshot(batch)
             && mappings.iter().all(is_same)
     }
@@ -44,20 +46,21 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         batch: &Batch,
         mappings: &[ResolvedTableMapping],
     ) -> Result<SinkWriteResult, SqlTransactionError> {
-        let offset = self.store.begin(self.cx, batch).await?;
+        let offset = self.cx.begin(&mut *self.store, batch).await?;
         let unwritten = offset.unwritten(batch);
         let progress = TransactionProgress {
             count: unwritten.len(),
             rejected: None,
         };
-        let Some((last, position)) = offset_to_commit(batch, offset.last, &unwritten, &progress)
-        else {
+        let Some(end) = offset_to_commit(batch, offset.last, &unwritten, &progress) else {
             return Err(SqlTransactionError::NeedsFallback);
         };
         let mappings = &mappings[batch.records.len() - unwritten.len()..];
         self.stream_rows(&unwritten, mappings).await?;
         self.check_definitions(batch, mappings).await?;
-        self.store.commit(self.cx, batch, last, position).await?;
+        self.cx
+            .commit(&mut *self.store, batch, end, WritePath::Streamed)
+            .await?;
         self.state.failing_tables.record_success();
         Ok(batch_outcome(batch, offset.last, &progress))
     }

@@ -1,0 +1,58 @@
+//! The losses of each sink's target (I17). They are stored with the tables, so they survive a failover.
+
+use std::ops::Range;
+
+use hermod_model::operations::{TargetLoss, TargetLossState};
+use serde::{Deserialize, Serialize};
+
+use crate::primitives::clock;
+
+/// How long the status shows a loss that is healed or accepted.
+const SHOWN_MS: u64 = 24 * 60 * 60 * 1000;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct SinkLosses {
+    pub(super) latest: Option<LostMessages>,
+    /// The open mark of a workflow without tables. A later loss that is healed leaves it in place.
+    pub(super) marked: Option<TargetLoss>,
+}
+
+/// A loss, with where its messages are.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LostMessages {
+    pub(crate) stream: String,
+    pub(crate) seqs: Range<u64>,
+    pub(crate) loss: TargetLoss,
+}
+
+/// A change in the state of a target's loss, for the timeline.
+#[derive(Clone, Debug)]
+pub struct TargetLossEvent {
+    /// When it happened, in milliseconds since the Unix epoch.
+    pub at_ms: u64,
+    /// The sink's ID.
+    pub sink: String,
+    /// The loss in its new state.
+    pub loss: TargetLoss,
+}
+
+impl SinkLosses {
+    pub(super) fn shown(&self) -> Option<TargetLoss> {
+        let latest = self.latest.as_ref().map(|latest| latest.loss);
+        let age_ms = |loss: &TargetLoss| now_ms().saturating_sub(loss.since_ms);
+        latest
+            .filter(|loss| {
+                matches!(
+                    loss.state,
+                    TargetLossState::Waiting | TargetLossState::Healing
+                )
+            })
+            .or(self.marked)
+            .or(latest.filter(|loss| age_ms(loss) < SHOWN_MS))
+    }
+}
+
+pub(super) fn now_ms() -> u64 {
+    clock::now_ms().cast_unsigned()
+}
