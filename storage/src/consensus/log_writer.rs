@@ -83,7 +83,8 @@ impl RaftLogWriter {
         self.unfinished.wait().await;
     }
 
-    fn ensure_intact(&self) -> io::Result<()> {
+    /// Fails if an append has.
+    pub(crate) fn ensure_intact(&self) -> io::Result<()> {
         let failure = self.failure.get();
         failure.map_or(Ok(()), |error| Err(io::Error::other(*error)))
     }

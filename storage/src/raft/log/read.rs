@@ -86,7 +86,13 @@ impl RaftLogStore {
                 // Purged in the meantime, so the range now starts later.
                 Err(EntryReadError::Read(LogReadError::Trimmed { first })) if first.0 > start => {}
                 Err(error) => return Err(io::Error::other(error)),
-                Ok(entries) => return Ok(entries),
+                Ok(entries) if entries.len() as u64 == end - start => return Ok(entries),
+                Ok(entries) => {
+                    // I7: openraft would count the entries that a write has lost as applied.
+                    self.shared.writer.settled().await;
+                    self.shared.writer.ensure_intact()?;
+                    return Ok(entries);
+                }
             }
         }
     }
@@ -139,7 +145,6 @@ fn read_from_segments(
                 .read(shared.stream, Seq(index), limit, ReadVisibility::Appended)?;
         if records.is_empty() {
             // A deposed leader's replication task can still be reading when its log is truncated.
-            // The core itself checks that it gets every entry that it asks for.
             break;
         }
         for record in records {

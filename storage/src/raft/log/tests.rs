@@ -1,4 +1,5 @@
 use hermod_testkit::wait_for;
+use hermod_wal::disk::{SimDisk, SimDiskFault, SimFaultPlan};
 use openraft::{
     EntryPayload, RaftLogReader,
     storage::{RaftLogStorage, RaftLogStorageExt},
@@ -147,4 +148,30 @@ async fn read_during_a_truncation_returns_the_remaining_entries() {
     let rewind = log.shared.write(|batch| batch.rewind(stream, Seq(3)));
     rewind.await.unwrap();
     assert_eq!(indexes(&mut log).await, [0, 1, 2]);
+}
+
+#[tokio::test]
+async fn i7_a_read_does_not_leave_out_entries_that_a_write_has_lost() {
+    let disk = SimDisk::new(1);
+    let open = || {
+        let options = LogOptions {
+            segment_bytes: 64 << 10,
+            reserve_bytes: 64 << 10,
+            ..LogOptions::new("/log")
+        };
+        RaftLogStore::from_wal(Log::open_on(options, Arc::new(disk.clone())).unwrap()).unwrap()
+    };
+    let mut log = open();
+    log.blocking_append((0..3).map(blank)).await.unwrap();
+    log.close();
+    drop(log);
+
+    let mut log = open();
+    disk.set_faults(SimFaultPlan {
+        sync: Some(SimDiskFault::next(100, io::ErrorKind::Other)),
+        ..SimFaultPlan::default()
+    });
+    log.blocking_append([blank(3)]).await.unwrap_err();
+
+    log.try_get_log_entries(0..4).await.unwrap_err();
 }
