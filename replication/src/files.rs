@@ -99,7 +99,9 @@ pub(crate) struct ReplicaFiles {
     /// Whether a range was read since the last erasure began. All ranges of a copy must come from one file.
     is_being_read: Mutex<bool>,
     pub(crate) commit_marker: CommitMarker,
-    bytes_since_checkpoint: AtomicU64,
+    /// The bytes written since the files were opened, and that number at the last checkpoint.
+    written_bytes: AtomicU64,
+    checkpointed_bytes: AtomicU64,
     portion_applied: Notify,
     pub(crate) applied_writes: AppliedWrites,
     pub(crate) damage: DamageReports,
@@ -156,8 +158,8 @@ impl ReplicaFiles {
             checkpoint_lock: Mutex::new(()),
             eraser: Mutex::default(),
             is_being_read: Mutex::default(),
-
-            bytes_since_checkpoint: AtomicU64::new(0),
+            written_bytes: AtomicU64::new(0),
+            checkpointed_bytes: AtomicU64::new(0),
             portion_applied: Notify::new(),
             applied_writes: AppliedWrites::default(),
             damage: DamageReports::default(),
@@ -178,7 +180,13 @@ impl ReplicaFiles {
 
     /// Returns the bytes written since the last checkpoint. Does not block.
     pub(crate) fn bytes_since_checkpoint(&self) -> u64 {
-        self.bytes_since_checkpoint.load(Ordering::Relaxed)
+        let checkpointed = self.checkpointed_bytes.load(Ordering::Relaxed);
+        self.written_bytes().saturating_sub(checkpointed)
+    }
+
+    /// Returns the bytes written since the files were opened. Does not block.
+    pub(crate) fn written_bytes(&self) -> u64 {
+        self.written_bytes.load(Ordering::Relaxed)
     }
 
     /// Applies committed entries.
@@ -303,7 +311,7 @@ impl ReplicaFiles {
         for start in (end - data.zeros..end).step_by(ZEROS.len()) {
             file.write_at(&ZEROS[..ZEROS.len().min((end - start) as usize)], start)?;
         }
-        self.bytes_since_checkpoint
+        self.written_bytes
             .fetch_add(data.padded_len(), Ordering::Relaxed);
         Ok(())
     }

@@ -33,6 +33,10 @@ const MAX_TURN_WAIT: Duration = Duration::from_millis(500);
 /// How many of a snapshot's oldest segments stay readable even if the group removes them.
 const MAX_PINNED_SEGMENTS: usize = 8;
 
+/// A transfer is paced only while it is this many times as fast as the group's writes. Each one must
+/// leave less to copy than it found, or the replica would never catch up.
+const MIN_PACED_LEAD: u64 = 3;
+
 /// Limits all transfers of a node together to half of the time, which leaves the rest to ingest.
 #[derive(Default)]
 pub(crate) struct TransferPacer(Mutex<()>);
@@ -80,6 +84,8 @@ pub(crate) async fn send_snapshot(
     for segment in missing.iter().take(MAX_PINNED_SEGMENTS) {
         pinned.insert(*segment, open_intact(files, *segment).await?);
     }
+    let written_before = files.written_bytes();
+    let mut copied_bytes: u64 = 0;
     // If the group removes any other segment in the meantime, the transfer fails, and the next one
     // resumes with a newer snapshot. The newest segments are the most likely to be in that one too.
     for segment in missing.into_iter().rev() {
@@ -88,6 +94,10 @@ pub(crate) async fn send_snapshot(
             None => open_intact(files, segment).await?,
         };
         for (offset, bytes) in chunks(&state, segment) {
+            let is_paced =
+                copied_bytes >= MIN_PACED_LEAD * (files.written_bytes() - written_before);
+            copied_bytes += bytes as u64;
+
             let file = Arc::clone(&file);
             let read = move || read_exact(&*file, offset, bytes).map(PaddedBytes::from);
             let copy = async {
@@ -95,7 +105,11 @@ pub(crate) async fn send_snapshot(
                 let sent = client.call(to, chunk, SYNC_TIMEOUT);
                 sent.await.map_err(io::Error::other)
             };
-            pacer.run(copy).await?;
+            if is_paced {
+                pacer.run(copy).await?;
+            } else {
+                copy.await?;
+            }
         }
     }
     let installed = client.call(to, Install { vote, state }, SYNC_TIMEOUT);

@@ -155,6 +155,25 @@ fn a_transfer_that_outlasts_several_checkpoints_is_not_repeated() {
 }
 
 #[test]
+fn a_replica_catches_up_although_a_paced_transfer_would_fall_behind() {
+    let options = ClusterOptions {
+        groups: 2,
+        ..ClusterOptions::default()
+    };
+    let mut cluster = with_stale_replica(options, 400);
+    cluster.write_interval = Some(millis(20));
+    (cluster.network).set_quality(LinkQuality::with_delay(millis(30)));
+    cluster.start(2);
+
+    let segments = |cluster: &Cluster, node| cluster.segments(node, 0).len();
+    cluster.run_for(secs(25));
+    assert!(segments(&cluster, 2) + 2 >= segments(&cluster, 0));
+    let transfers = cluster.network.requests(0, INSTALL);
+    cluster.run_for(secs(5));
+    assert_eq!(cluster.network.requests(0, INSTALL), transfers);
+}
+
+#[test]
 fn i9_a_replica_that_catches_up_too_slowly_does_not_make_the_raft_log_grow() {
     // It is stuck in a transfer, or receives entries more slowly than they are written.
     for (is_stale, sync_time) in [(true, Duration::MAX), (false, millis(900))] {

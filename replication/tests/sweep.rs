@@ -203,7 +203,8 @@ fn run(seed: u64) {
     eprintln!("seed {seed} at {:.2?}: {slowness:?} everywhere", now());
     cluster.wait_for_writes(10);
     inject(&mut cluster, &Fault::SlowEverywhere(slowness));
-    cluster.assert_keeps_running(secs(5), secs(2) + 10 * slowness.sync_time);
+    // A new segment takes up to five commits in a row, and each may wait for two syncs.
+    cluster.assert_keeps_running(secs(5), secs(2) + 10 * slowness.longest_sync());
 
     let model = &cluster.models[0];
     let summary = format!(

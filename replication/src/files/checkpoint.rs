@@ -83,7 +83,8 @@ impl ReplicaFiles {
             state.segments = state.segments.split_off(oldest);
         }
         let dirty = self.modify(|current| Ok(std::mem::take(&mut current.dirty)))?;
-        self.bytes_since_checkpoint.store(0, Ordering::Relaxed);
+        self.checkpointed_bytes
+            .store(self.written_bytes(), Ordering::Relaxed);
         // Removed segments are deleted next, so messages that are delivered quickly need never
         // reach the disk a second time.
         let oldest = state.segments.keys().next().copied().unwrap_or(0);

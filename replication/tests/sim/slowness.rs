@@ -31,6 +31,12 @@ impl Slowness {
         }
     }
 
+    /// Returns how long a sync takes for a node that may be frozen when it ends.
+    pub(crate) fn longest_sync(self) -> Duration {
+        let is_late = self.is_throttled && !self.sync_time.is_zero();
+        self.sync_time + millis(if is_late { 100 } else { 0 })
+    }
+
     const fn throttled(self) -> Self {
         Self {
             is_throttled: true,
