@@ -9,6 +9,7 @@
 //! buffer, and [`ownership`] and [`orphaned`] cover a workflow that moves between nodes. [`intents`]
 //! keeps what sinks have begun to write since the last checkpoint.
 
+pub(crate) mod attempts;
 pub(crate) mod checkpoint;
 mod file;
 pub(crate) mod former_steps;

@@ -132,7 +132,7 @@ pub mod internal {
     pub use crate::runtime::engine::salvage::{RecordDigest, SurvivingLog, salvage};
     pub use crate::runtime::engine::take_automatic_replays;
     pub use crate::runtime::engine::unreplicated::unreplicated_data;
-    pub use crate::runtime::engine::{allow_formats, engine_with_limits};
+    pub use crate::runtime::engine::{allow_formats, engine_with_limits, linger_after_failures};
     pub use crate::runtime::outcomes::{run_outcomes, set_run_version, stored_outcomes};
     pub use crate::runtime::pipeline::{
         cutover::{
@@ -150,6 +150,7 @@ pub mod internal {
     pub use crate::validation::connection::{apply_connection, check_connection};
     pub use crate::validation::connector::reads_local_input;
     pub use crate::validation::edition::{Edition, UnknownEdition, defaults::EditionChange};
+    pub use crate::validation::queue::{WEAK_SECRET, is_weak_secret};
     pub use crate::validation::short_form::{
         ExpandedWorkflow, NotLinear, PointerMap, expand_connections, expand_despite_errors,
         expand_short_form, is_short_form, to_short_form,

@@ -3,6 +3,7 @@
 //! [`log`] is the async handle and [`keys`] names every stream and register. The other modules each
 //! define one stored format, built from the fields of [`wire`]. See `docs/formats/contents.md`.
 
+pub(crate) mod attempts;
 pub(crate) mod block;
 pub(crate) mod cursor;
 pub(crate) mod envelope;

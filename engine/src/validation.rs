@@ -25,7 +25,7 @@ mod lookup_source;
 mod notes;
 mod pitfalls;
 mod preview;
-mod queue;
+pub(crate) mod queue;
 pub(crate) mod retention;
 mod row_steps;
 mod schema;

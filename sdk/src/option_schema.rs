@@ -44,6 +44,7 @@ view! {
         with: Option<&'a str>,
         without: Option<&'a str>,
         among: &'a Value,
+        suffix: Option<&'a str>,
         effect: Option<&'a str>,
     }
 }

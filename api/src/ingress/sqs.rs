@@ -1,6 +1,8 @@
-//! `POST /api/queues`: serves `queue` sinks with the JSON protocol of Amazon SQS.
+//! Serves `queue` sinks with the JSON protocol of Amazon SQS: at `/api/queues`, and for clients that
+//! insist on the addresses of SQS, at `/` and `/ACCOUNT/NAME`.
 
 mod action;
+mod authentication;
 mod credentials;
 mod error;
 mod output;
@@ -9,7 +11,9 @@ use std::time::Duration;
 
 use axum::body::Body;
 use bytes::Bytes;
-use hermod_engine::internal::{QueueError, QueueRequest, QueueResponse, ReceiptUpdate};
+use hermod_engine::internal::{
+    QueueError, QueueRequest, QueueResponse, ReceiptError, ReceiptUpdate,
+};
 use http_body_util::{BodyExt, Limited};
 use hyper::{
     Method, Request, Response, StatusCode,
@@ -17,19 +21,27 @@ use hyper::{
     header::{CONTENT_TYPE, HOST, HeaderValue},
     http::request::Parts,
 };
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use self::{
     action::{SqsAction, SqsInput},
+    authentication::{authenticate, open_queues},
     credentials::SqsCredentials,
     error::SqsError,
 };
 use super::state::IngressState;
-use crate::node::{Node, queues::QueueService};
+use crate::{
+    http::proxies::RequestPeer,
+    node::{Node, queues::QueueService},
+};
+pub(super) use authentication::RefusalLog;
 
 const PATH: &str = "/api/queues";
+
+/// What stands for the account in URLs and ARNs. Requests may have any other number.
+const ACCOUNT: &str = "000000000000";
 
 /// Room for the largest batch (I9).
 const BODY_BYTES_MAX: usize = 128 << 10;
@@ -48,23 +60,35 @@ pub(crate) fn has_path(path: &str) -> bool {
         .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
+/// Returns whether a request is for a queue. No other route has a number as its first segment.
+pub(crate) fn is_call<B>(request: &Request<B>) -> bool {
+    let path = request.uri().path();
+    let is_sqs_address = || {
+        let mut segments = path.split('/').filter(|segment| !segment.is_empty());
+        let account = segments.next().unwrap_or_default();
+        account.bytes().all(|byte| byte.is_ascii_digit()) && segments.count() <= 1
+    };
+    has_path(path) || (request.headers().contains_key("x-amz-target") && is_sqs_address())
+}
+
 pub(crate) async fn handle<N: Node>(
     state: &IngressState<N>,
     request: Request<Incoming>,
-    is_https: bool,
+    client: RequestPeer,
     stop: &CancellationToken,
 ) -> Response<Body> {
     let (head, body) = request.into_parts();
     let result = async {
         let body = read_body(body, state.options.body_timeout).await?;
         let queues = state.node.queues().ok_or(SqsError::UnsupportedOperation)?;
-        stop.run_until_cancelled(answer(queues, &head, &body, is_https))
+        stop.run_until_cancelled(answer(queues, &head, &body, client))
             .await
             .unwrap_or(Err(QueueError::Unavailable.into()))
+            .inspect_err(|error| state.queue_refusals.record(queues, error, client.address))
     };
 
     match result.await {
-        Ok(output) => json_response(StatusCode::OK, &output),
+        Ok(output) => json_response(StatusCode::OK, output),
         Err(error) => error_response(&error),
     }
 }
@@ -82,87 +106,115 @@ async fn answer(
     queues: &dyn QueueService,
     head: &Parts,
     body: &[u8],
-    is_https: bool,
-) -> Result<Value, SqsError> {
+    client: RequestPeer,
+) -> Result<Vec<u8>, SqsError> {
     let credentials = SqsCredentials::parse(head, body)?;
     let action = SqsAction::of(&head.headers)
         .filter(|_| head.method == Method::POST)
         .ok_or(SqsError::UnsupportedOperation)?;
     let input = SqsInput::parse(body)?;
+    if action == SqsAction::List {
+        let mut names = open_queues(queues, &credentials).await?;
+        let next_token = input.select_page(&mut names)?;
+        let urls = names.iter().map(|name| queue_url(head, client, name));
+        return Ok(output::queues(urls.collect(), next_token));
+    }
+
     let queue = input.queue(action)?;
     authenticate(queues, queue, &credentials).await?;
-
-    let Some(request) = input.request(action)? else {
-        let scheme = if is_https { "https" } else { "http" };
-        let host = head
-            .headers
-            .get(HOST)
-            .and_then(|host| host.to_str().ok())
-            .unwrap_or("localhost");
-        return Ok(json!({"QueueUrl": format!("{scheme}://{host}{PATH}/{queue}")}));
-    };
-
-    let response = timeout(RESPONSE_TIMEOUT, call(queues, queue, request)).await;
-    match response.unwrap_or(Err(QueueError::Unavailable))? {
-        QueueResponse::Receive(messages) => {
-            // I10: the secret may have been replaced while the poll waited.
-            if let Err(error) = authenticate(queues, queue, &credentials).await {
-                let releases = messages.into_iter().map(|message| ReceiptUpdate {
-                    receipt: message.receipt,
-                    visibility: Some(Duration::ZERO),
-                });
-                drop(
-                    timeout(
-                        OWNER_WAIT,
-                        queues.call(queue, QueueRequest::Update(releases.collect())),
-                    )
-                    .await,
-                );
-                return Err(error);
-            }
-            Ok(output::messages(&messages, &input))
-        }
-        QueueResponse::Update(results) if action.is_batch() => Ok(output::batch(&results, &input)),
-        QueueResponse::Update(results) => {
+    match action {
+        SqsAction::GetUrl | SqsAction::List => Ok(output::encode(
+            &json!({"QueueUrl": queue_url(head, client, queue)}),
+        )),
+        SqsAction::Receive => receive(queues, queue, &input, &credentials).await,
+        SqsAction::Delete | SqsAction::ChangeVisibility => {
+            let results = update(queues, queue, vec![input.update(action)?]).await?;
             results.into_iter().try_for_each(|result| result)?;
-            Ok(json!({}))
+            Ok(output::encode(&json!({})))
         }
-        QueueResponse::Describe(depth, visibility) => {
-            output::attributes(queue, depth, visibility, &input)
+        SqsAction::DeleteBatch | SqsAction::ChangeVisibilityBatch => {
+            let entries = input.updates(action)?;
+            let valid = entries.iter().flatten().cloned().collect();
+            let mut results = update(queues, queue, valid).await?.into_iter();
+            let results = entries.into_iter().map(|entry| {
+                entry?;
+                Ok(results.next().ok_or(QueueError::Unavailable)??)
+            });
+            Ok(output::batch(results, &input))
+        }
+        SqsAction::GetAttributes => match call(queues, queue, QueueRequest::Describe).await? {
+            QueueResponse::Describe(depth, visibility) => {
+                output::attributes(queue, depth, visibility, &input)
+            }
+            _ => Err(QueueError::Unavailable.into()),
+        },
+        SqsAction::Purge => {
+            queues.audit_purge(queue, client.address).await?;
+            call(queues, queue, QueueRequest::Purge).await?;
+            Ok(output::encode(&json!({})))
         }
     }
 }
 
-/// I10: the answer does not depend on whether the queue exists, unless the caller has its secret.
-async fn authenticate(
+/// Returns a URL of the form that the request has.
+fn queue_url(head: &Parts, client: RequestPeer, queue: &str) -> String {
+    let scheme = if client.https { "https" } else { "http" };
+    let host = (head.headers.get(HOST))
+        .and_then(|host| host.to_str().ok())
+        .unwrap_or("localhost");
+    if has_path(head.uri.path()) {
+        format!("{scheme}://{host}{PATH}/{queue}")
+    } else {
+        format!("{scheme}://{host}/{ACCOUNT}/{queue}")
+    }
+}
+
+async fn receive(
     queues: &dyn QueueService,
     queue: &str,
+    input: &SqsInput,
     credentials: &SqsCredentials,
-) -> Result<(), SqsError> {
-    if queues
-        .secrets()
-        .await
-        .get(queue)
-        .is_some_and(|secret| credentials.prove(secret))
-    {
-        return Ok(());
-    }
+) -> Result<Vec<u8>, SqsError> {
+    let request = QueueRequest::Receive(input.receive_options()?);
+    let QueueResponse::Receive(messages) = call(queues, queue, request).await? else {
+        return Err(QueueError::Unavailable.into());
+    };
 
-    let secrets = queues.latest_secrets().await?;
-    if secrets
-        .get(queue)
-        .is_some_and(|secret| credentials.prove(secret))
-    {
-        Ok(())
-    } else if secrets.values().any(|secret| credentials.prove(secret)) {
-        Err(SqsError::QueueDoesNotExist)
-    } else {
-        Err(SqsError::SignatureDoesNotMatch)
+    // I10: the secret may have been replaced while the poll waited.
+    if let Err(error) = authenticate(queues, queue, credentials).await {
+        let releases = messages.into_iter().map(|message| ReceiptUpdate {
+            receipt: message.receipt,
+            visibility: Some(Duration::ZERO),
+        });
+        let request = QueueRequest::Update(releases.collect());
+        drop(timeout(OWNER_WAIT, queues.call(queue, request)).await);
+        return Err(error);
     }
+    Ok(output::messages(&messages, input))
+}
+
+async fn update(
+    queues: &dyn QueueService,
+    queue: &str,
+    updates: Vec<ReceiptUpdate>,
+) -> Result<Vec<Result<(), ReceiptError>>, QueueError> {
+    match call(queues, queue, QueueRequest::Update(updates)).await? {
+        QueueResponse::Update(results) => Ok(results),
+        _ => Err(QueueError::Unavailable),
+    }
+}
+
+async fn call(
+    queues: &dyn QueueService,
+    queue: &str,
+    request: QueueRequest,
+) -> Result<QueueResponse, QueueError> {
+    let response = timeout(RESPONSE_TIMEOUT, call_owner(queues, queue, request)).await;
+    response.unwrap_or(Err(QueueError::Unavailable))
 }
 
 /// Repeats a request while its queue is between owners, and a poll until its time is up.
-async fn call(
+async fn call_owner(
     queues: &dyn QueueService,
     queue: &str,
     request: QueueRequest,
@@ -200,17 +252,15 @@ fn error_response(error: &SqsError) -> Response<Body> {
         "Sender"
     };
 
-    let mut response = json_response(code.status, &body);
+    let mut response = json_response(code.status, output::encode(&body));
     let header =
         HeaderValue::try_from(format!("{};{party}", code.query_name)).expect("codes are ASCII");
     response.headers_mut().insert("x-amzn-query-error", header);
     response
 }
 
-fn json_response(status: StatusCode, body: &Value) -> Response<Body> {
-    let mut response = Response::new(Body::from(
-        serde_json::to_vec(body).expect("it is a JSON value"),
-    ));
+fn json_response(status: StatusCode, body: Vec<u8>) -> Response<Body> {
+    let mut response = Response::new(Body::from(body));
     *response.status_mut() = status;
     response.headers_mut().insert(
         CONTENT_TYPE,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 
-use super::{forward_budget::ForwardBudget, receive_budget::ReceiveBudget};
+use super::{forward_budget::ForwardBudget, receive_budget::ReceiveBudget, sqs::RefusalLog};
 use crate::{Options, ServerLimits};
 
 /// The node and the limits that the ingress of all listeners shares.
@@ -17,6 +17,7 @@ pub(crate) struct IngressState<N> {
     pub(super) forward_budget: ForwardBudget,
     /// Limits the number of concurrent SSE clients.
     pub(super) readers: Arc<Semaphore>,
+    pub(super) queue_refusals: RefusalLog,
 }
 
 impl<N> IngressState<N> {
@@ -27,6 +28,7 @@ impl<N> IngressState<N> {
             receive_budget: ReceiveBudget::new(),
             forward_budget: ForwardBudget::new(),
             readers: Arc::new(Semaphore::new(limits.readers_max)),
+            queue_refusals: RefusalLog::default(),
         }
     }
 }

@@ -1,16 +1,16 @@
 //! How the server reaches the queues of `queue` sinks.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{collections::HashMap, net::IpAddr, sync::Arc};
 
 use async_trait::async_trait;
 use hermod_engine::{
-    Engine, Workflow,
+    Engine, EngineMetrics, Workflow,
     internal::{QueueError, QueueRequest, QueueResponse},
 };
 use hermod_sdk::internal::QueueSettings;
 
-/// The secret of each queue, by the queue's name.
-pub type QueueSecrets = Arc<HashMap<String, String>>;
+/// The secrets that open each queue, by the queue's name.
+pub type QueueSecrets = Arc<HashMap<String, Vec<String>>>;
 
 /// The queues on this node and on others.
 #[async_trait]
@@ -18,13 +18,21 @@ pub trait QueueService: Send + Sync {
     /// Returns the secrets, which may be a moment old.
     async fn secrets(&self) -> QueueSecrets;
 
-    /// Returns the secrets as of the call.
+    /// Returns the secrets as of the call. Many calls share one read of the store.
     async fn latest_secrets(&self) -> Result<QueueSecrets, QueueError> {
         Ok(self.secrets().await)
     }
 
     /// Passes on a request once. A poll may return early without messages.
     async fn call(&self, queue: &str, request: QueueRequest) -> Result<QueueResponse, QueueError>;
+
+    /// Records who asks to purge a queue, before that is passed on.
+    async fn audit_purge(&self, _queue: &str, _client: IpAddr) -> Result<(), QueueError> {
+        Ok(())
+    }
+
+    /// Returns the node's metrics.
+    fn metrics(&self) -> &EngineMetrics;
 }
 
 /// The queues of a node without a metadata store.
@@ -35,7 +43,15 @@ impl QueueService for Engine {
             self.workflows()
                 .iter()
                 .flat_map(queues_of)
-                .filter_map(|queue| Some((queue.name, queue.secret.resolve().ok()?)))
+                .map(|queue| {
+                    let secrets = [Some(queue.secret), queue.previous_secret]
+                        .into_iter()
+                        .flatten();
+                    (
+                        queue.name,
+                        secrets.filter_map(|it| it.resolve().ok()).collect(),
+                    )
+                })
                 .collect(),
         )
     }
@@ -47,6 +63,10 @@ impl QueueService for Engine {
             .find(|workflow| queues_of(workflow).any(|settings| settings.name == queue))
             .ok_or(QueueError::Stopped)?;
         workflow.call_queue(queue, request).await
+    }
+
+    fn metrics(&self) -> &EngineMetrics {
+        Self::metrics(self)
     }
 }
 

@@ -162,7 +162,7 @@ fn dispatch<N: Node>(
 ) -> ResponseFuture {
     let (state, guard) = (state.clone(), activity.begin());
     // A signature covers the path as it was sent.
-    if listener.roles.ingress && sqs::has_path(request.uri().path()) {
+    if listener.roles.ingress && sqs::is_call(&request) {
         return Box::pin(serve_queue(state, peer, request, stop.clone(), guard));
     }
 
@@ -246,8 +246,8 @@ async fn serve_queue<N: Node>(
     stop: CancellationToken,
     _busy: impl Send,
 ) -> Result<Response<Body>, Infallible> {
-    let is_https = state.is_https(peer, &request);
-    Ok(sqs::handle(&state.ingress, request, is_https, &stop).await)
+    let client = state.proxies.origin(peer, request.headers());
+    Ok(sqs::handle(&state.ingress, request, client, &stop).await)
 }
 
 /// Responds with 404 for a path that is served on a different listener.

@@ -23,6 +23,9 @@ pub struct QueueSinkConfig {
     pub name: String,
     /// What consumers use as their AWS secret key, or as a bearer token.
     pub secret: Secret,
+    /// A second secret that is accepted too, while consumers move from it to `secret`.
+    #[serde(default)]
+    pub previous_secret: Option<Secret>,
     /// The body of a message: `payload` is the payload unchanged, and `json` is the whole message as a
     /// JSON object.
     #[serde(default)]
@@ -37,6 +40,32 @@ pub struct QueueSinkConfig {
     #[serde(default)]
     #[schemars(range(min = 1, max = 1_000_000))]
     pub max_receives: Option<u32>,
+    /// The most messages of one key in a response. A consumer must process them in order.
+    #[serde(default = "default_messages_per_key")]
+    #[schemars(range(min = 1, max = 500), extend("x-edition" = {
+        "since": 3,
+        "default": 10,
+        "with": "name",
+        "suffix": ".fifo",
+        "effect": "a response can have several messages of a key, which a consumer must process in order"
+    }))]
+    pub messages_per_key: usize,
+    /// The age at which a message is dropped, in milliseconds. By default, none is.
+    #[serde(default)]
+    #[schemars(range(min = 1000, max = 31_536_000_000_u64), extend("x-unit" = "ms"))]
+    pub max_age_ms: Option<u64>,
+    /// How much of the buffer the queue may keep in use, in bytes. Beyond that, its oldest messages
+    /// are dropped. By default, none are.
+    #[serde(default)]
+    #[schemars(range(min = 1024), extend("x-unit" = "bytes"))]
+    pub max_backlog_bytes: Option<u64>,
+    /// Whether a consumer may drop all messages with `PurgeQueue`.
+    #[serde(default)]
+    pub allow_purge: bool,
+}
+
+fn default_messages_per_key() -> usize {
+    1
 }
 
 fn default_visibility_timeout_ms() -> u64 {
@@ -123,6 +152,11 @@ impl SinkConnector for QueueSink {
             format: config.format,
             visibility_timeout: Duration::from_millis(config.visibility_timeout_ms),
             max_receives: config.max_receives,
+            previous_secret: config.previous_secret.clone(),
+            messages_per_key: config.messages_per_key,
+            max_age: config.max_age_ms.map(Duration::from_millis),
+            max_backlog_bytes: config.max_backlog_bytes,
+            allows_purge: config.allow_purge,
         })
     }
 }

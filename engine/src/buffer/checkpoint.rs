@@ -193,6 +193,14 @@ impl Checkpointer {
 
     /// Writes any changes and waits until they are durable.
     pub(crate) async fn write(&self) -> Result<(), StopReason> {
+        self.write_with(None).await
+    }
+
+    /// Like [`Self::write`], and appends a record to a stream in the same atomic write.
+    pub(crate) async fn write_with(
+        &self,
+        record: Option<(StreamId, &[u8])>,
+    ) -> Result<(), StopReason> {
         let mut last_checkpoint = self.last_checkpoint.lock().await;
         // The low mark comes first, so that the source is never acknowledged past a stored cursor.
         let low_mark = self.progress.low();
@@ -229,18 +237,16 @@ impl Checkpointer {
                     self.position_key.is_some() && low_mark.position != last_checkpoint.position
                 }
             };
-            if changed {
-                let result = log
-                    .append(|| {
-                        self.build_batch(&snapshot, first_retained, &last_checkpoint, &low_mark)
-                    })
-                    .await;
-                result.map_err(|error| match error {
-                    LogError::Full(_) => StopReason::Full {
-                        error: error.to_string(),
-                    },
-                    LogError::Failed(_) => StopReason::failed(error.to_string()),
-                })?;
+            if changed || record.is_some() {
+                let written = log.append(|| {
+                    let mut batch =
+                        self.build_batch(&snapshot, first_retained, &last_checkpoint, &low_mark);
+                    if let Some((stream, record)) = record {
+                        batch.append(stream, record);
+                    }
+                    batch
+                });
+                written.await.map_err(write_failure)?;
             }
         }
         // I2: a position is acknowledged to the source only after our copy is durable.
@@ -422,7 +428,7 @@ impl Checkpointer {
     }
 
     /// I5: cursors are written only under the latest epoch.
-    fn check_epoch(&self, log: &DataLog) -> Result<(), StopReason> {
+    pub(crate) fn check_epoch(&self, log: &DataLog) -> Result<(), StopReason> {
         let latest = crate::storage::epoch::latest(log.log(), &self.scope);
         if latest == self.epoch {
             return Ok(());
@@ -431,6 +437,16 @@ impl Checkpointer {
         Err(StopReason::failed(format!(
             "fenced by a newer owner with epoch {latest}; this node has epoch {epoch}"
         )))
+    }
+}
+
+/// Tells a full log, which may have space again later, from one that has failed.
+pub(crate) fn write_failure(error: LogError) -> StopReason {
+    match error {
+        full @ LogError::Full(_) => StopReason::Full {
+            error: full.to_string(),
+        },
+        failed @ LogError::Failed(_) => StopReason::failed(failed.to_string()),
     }
 }
 

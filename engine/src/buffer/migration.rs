@@ -100,9 +100,9 @@ fn workflow_streams(log: &Log, workflow: &str) -> Vec<LogStreamInfo> {
     let mut streams = log.streams();
     streams.retain(|stream| {
         keys::scope_of(&stream.name) == Some(workflow)
-            && !orphans.iter().any(|orphan| {
-                stream.name == *orphan || stream.name.starts_with(&keys::parked_streams(orphan))
-            })
+            && !orphans
+                .iter()
+                .any(|orphan| stream.name == *orphan || keys::accompanies(&stream.name, orphan))
     });
     streams
 }

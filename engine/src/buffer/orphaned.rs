@@ -193,8 +193,10 @@ pub(crate) fn retire(log: &Log, workflow: &str, outcome: &FencedBufferOutcome, b
 pub(crate) fn remove_buffer(log: &Log, scope: &str, batch: &mut Batch) {
     if let Some((name, stream)) = stream_of(log, scope) {
         row_schemas::remove_all(log, &name, batch);
-        for parked in parked::streams(log, &name) {
-            batch.remove(parked.id);
+        for other in log.streams() {
+            if keys::accompanies(&other.name, &name) {
+                batch.remove(other.id);
+            }
         }
         batch.remove(stream);
     }

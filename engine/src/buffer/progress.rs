@@ -330,10 +330,6 @@ impl DeliveryProgress {
         self.lock().sinks[sink].failure_clocks = clocks;
     }
 
-    pub(crate) fn receipts(&self, sink: usize) -> Option<Vec<u8>> {
-        self.lock().sinks[sink].receipts.clone()
-    }
-
     /// Sets the register that the next checkpoint stores.
     pub(crate) fn set_receipts(&self, sink: usize, register: Option<Vec<u8>>) {
         self.lock().sinks[sink].receipts = register;

@@ -23,6 +23,7 @@ use super::{
 use crate::{
     observe::flow::{BreakerState, QueueDepth, SinkFlow},
     plan::{DeliveryPlan, OnOutage},
+    primitives::clock,
 };
 
 /// With `on_outage: dead_letter`, a service that responds is taken to be down only once this many
@@ -43,6 +44,8 @@ pub(crate) struct FlowControl {
     /// How many batches ran out of retries since the last success.
     exhausted: AtomicU32,
     keyed: Mutex<KeyedFlow>,
+    /// How many messages a queue has dropped in this run, and when it last did.
+    drops: Mutex<(u64, Option<u64>)>,
     /// Set once a queue takes requests.
     pub(super) queue: OnceLock<mpsc::Sender<QueueCall>>,
 }
@@ -67,13 +70,19 @@ impl FlowControl {
             step_eviction: Eviction::default(),
             exhausted: AtomicU32::default(),
             keyed: Mutex::default(),
+            drops: Mutex::default(),
             queue: OnceLock::new(),
         }
     }
 
     /// Returns the state shown to users.
     pub(crate) fn snapshot(&self, parked: u64) -> SinkFlow {
-        let keyed = self.keyed().clone();
+        let mut keyed = self.keyed().clone();
+        if let Some(depth) = &mut keyed.queue {
+            (depth.dropped, depth.dropped_ms) =
+                *self.drops.lock().unwrap_or_else(PoisonError::into_inner);
+        }
+
         SinkFlow {
             breaker: keyed.breaker.unwrap_or_else(|| self.breaker.state()),
             requests_max: keyed.requests_max,
@@ -90,6 +99,11 @@ impl FlowControl {
         }
     }
 
+    pub(crate) fn record_drop(&self, messages: u64) {
+        let mut drops = self.drops.lock().unwrap_or_else(PoisonError::into_inner);
+        *drops = (drops.0 + messages, Some(clock::now_ms().cast_unsigned()));
+    }
+
     /// Passes a consumer's request to the sink's queue.
     pub(crate) async fn call_queue(
         &self,
@@ -103,6 +117,11 @@ impl FlowControl {
             .await
             .map_err(|_| QueueError::Unavailable)?;
         response.await.unwrap_or(Err(QueueError::Unavailable))
+    }
+
+    /// Returns whether the sink is a queue that took requests, and no longer does.
+    pub(crate) fn has_queue_ended(&self) -> bool {
+        self.queue.get().is_some_and(mpsc::Sender::is_closed)
     }
 
     pub(super) fn keyed(&self) -> MutexGuard<'_, KeyedFlow> {

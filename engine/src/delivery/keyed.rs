@@ -46,7 +46,10 @@ use super::{
     unconfirmed::UnconfirmedWrites,
 };
 use crate::{
-    buffer::{LostRange, checkpoint::Checkpointer, parking::ParkingLot, progress::ProgressMark},
+    buffer::{
+        LostRange, attempts::StoredAttempts, checkpoint::Checkpointer, parking::ParkingLot,
+        progress::ProgressMark,
+    },
     plan::SinkOptions,
     primitives::{
         gates::FormatGates,
@@ -92,6 +95,7 @@ pub(crate) struct KeyedSetup {
     pub(crate) key_settings: u64,
     pub(crate) key_history: KeyHistory,
     pub(crate) lot: Option<ParkingLot>,
+    pub(crate) attempts: StoredAttempts,
     /// Whether the buffer is a log on this node, from which messages can be loaded again and parked.
     pub(crate) may_reread: bool,
     pub(crate) gates: FormatGates,
@@ -231,7 +235,7 @@ impl KeyedDelivery {
             self.load().await?;
             self.skip_requested().await?;
             let mut send_at = self.dispatch(Instant::now());
-            let is_reviewed = self.review(Instant::now()).await?;
+            let is_reviewed = self.review(false, Instant::now()).await?;
             if is_reviewed {
                 send_at = self.dispatch(Instant::now());
             }
@@ -349,7 +353,7 @@ impl KeyedDelivery {
     }
 
     /// Frees memory and parks keys if that is due, and returns whether it was.
-    async fn review(&mut self, now: Instant) -> Result<bool, StopReason> {
+    async fn review(&mut self, is_patient: bool, now: Instant) -> Result<bool, StopReason> {
         if self.next_review().is_none_or(|due| due > now) {
             return Ok(false);
         }
@@ -359,6 +363,7 @@ impl KeyedDelivery {
             window: &mut self.window,
             tasks: &mut self.tasks,
             has_seen_keys: self.has_seen_keys,
+            is_patient,
             is_handing_over: self.setup.isolates_keys && matches!(self.input, FeedState::Ended(_)),
         };
         self.parking.review(subjects, now).await.map(|()| true)

@@ -1,6 +1,6 @@
 //! What consumers ask of a queue, whatever their protocol, and its answers.
 
-use std::time::Duration;
+use std::{num::NonZeroU64, time::Duration};
 
 use hermod_sdk::Text;
 use serde::{Deserialize, Serialize};
@@ -20,6 +20,8 @@ pub enum QueueRequest {
     Update(Vec<ReceiptUpdate>),
     /// Counts the messages.
     Describe,
+    /// Skips all messages.
+    Purge,
 }
 
 /// How to receive.
@@ -31,6 +33,9 @@ pub struct ReceiveOptions {
     pub visibility: Option<Duration>,
     /// How long to wait for the first.
     pub wait: Duration,
+    /// Identifies the receive. Its repetition returns the same messages, unless one has changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attempt: Option<NonZeroU64>,
 }
 
 /// What to do with a received message.
@@ -45,12 +50,14 @@ pub struct ReceiptUpdate {
 /// The answer to the request of the same name. What it reports is durable (I1).
 #[derive(Debug, Serialize, Deserialize)]
 pub enum QueueResponse {
-    /// The messages, each of another key.
+    /// The messages, in order for each key.
     Receive(Vec<ReceivedMessage>),
     /// The result of each update.
     Update(Vec<Result<(), ReceiptError>>),
     /// The counts, and the default visibility timeout.
     Describe(QueueDepth, Duration),
+    /// No consumer gets the messages that the queue had.
+    Purge,
 }
 
 /// A message that a consumer holds.
@@ -102,6 +109,9 @@ pub enum QueueError {
     /// A limit is reached (I9).
     #[error("too many polls are waiting")]
     TooManyPolls,
+    /// The sink does not allow it.
+    #[error("the queue cannot be purged, because its sink does not have `allow_purge: true`")]
+    PurgeNotAllowed,
 }
 
 /// Dropping it means [`QueueError::Unavailable`].

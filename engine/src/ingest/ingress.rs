@@ -155,7 +155,10 @@ impl IngressGate {
     }
 
     pub(crate) fn open(&self) {
-        self.state.store(OPEN, Ordering::SeqCst);
+        // A gate that was closed stays so.
+        let _was_closed = (self.state)
+            .compare_exchange(WAITING, OPEN, Ordering::SeqCst, Ordering::SeqCst)
+            .is_err();
     }
 
     fn enter(&self) -> Result<TaskTrackerToken, SubmitError> {

@@ -27,6 +27,8 @@ pub struct EngineMetrics {
     pub(crate) sink_write_errors: IntCounterVec,
     pub(crate) values_replaced: IntCounterVec,
     pub(crate) sink_skipped: IntCounterVec,
+    pub(crate) queue_dropped: IntCounterVec,
+    queue_refusals: IntCounterVec,
     pub(crate) sink_commits: IntCounterVec,
     pub(crate) target_losses: IntCounterVec,
     pub(crate) target_healed: IntCounterVec,
@@ -114,6 +116,8 @@ impl EngineMetrics {
             sink_write_errors: counter(&engine("sink_write_errors_total"), sink, "Failed writes to a sink"),
             values_replaced: counter(&engine("values_replaced_total"), sink, "Values that a sink has rounded or set to NULL"),
             sink_skipped: counter(&engine("sink_skipped_total"), sink, "Messages that a sink skipped at a user's request"),
+            queue_dropped: counter("hermod_queue_dropped_messages_total", sink, "Messages that a queue dropped because of their age or the size of its backlog"),
+            queue_refusals: counter("hermod_queue_refusals_total", &["code"], "Requests to queues that were refused for their credentials or permissions"),
             sink_commits: counter(&engine("sink_commits_total"), &["workflow_id", "sink_id", "path"], "Commits of a SQL sink by write path"),
             target_losses: counter(&engine("target_losses_total"), sink, "Times that a sink's target was found to lack messages that it had committed"),
             target_healed: counter(&engine("target_healed_messages_total"), sink, "Messages that were delivered again to heal a target"),
@@ -202,6 +206,12 @@ impl EngineMetrics {
         }
     }
 
+    /// Counts a request to a queue that was refused with an error code of SQS.
+    #[doc(hidden)]
+    pub fn count_queue_refusal(&self, code: &'static str) {
+        self.queue_refusals.with_label_values(&[code]).inc();
+    }
+
     /// Removes every series of a deleted workflow, including those of its earlier versions.
     pub(crate) fn remove_series(&self, workflow: &str) {
         for counter in [
@@ -212,6 +222,7 @@ impl EngineMetrics {
             &self.sink_write_errors,
             &self.values_replaced,
             &self.sink_skipped,
+            &self.queue_dropped,
             &self.sink_commits,
             &self.target_losses,
             &self.target_healed,

@@ -23,9 +23,11 @@ pub enum GatedFormat {
     KeptDeadLetters,
     /// The packed keys of `deduplicate`.
     PackedKeys,
+    /// The journal of a queue.
+    QueueJournal,
 }
 
-const FORMATS: [GatedFormat; 7] = [
+const FORMATS: [GatedFormat; 8] = [
     GatedFormat::Blocks,
     GatedFormat::PositionPages,
     GatedFormat::DeferredTruncates,
@@ -33,6 +35,7 @@ const FORMATS: [GatedFormat; 7] = [
     GatedFormat::ParkedInputs,
     GatedFormat::KeptDeadLetters,
     GatedFormat::PackedKeys,
+    GatedFormat::QueueJournal,
 ];
 
 /// One gate per [`GatedFormat`], all open at first. Clones share them.

@@ -13,11 +13,13 @@ pub struct EngineLimits {
     pub offset_check_ms: u64,
     /// The most keys that a sink parks.
     pub parked_keys: usize,
+    /// The size from which the journal of a queue is compacted, in bytes.
+    pub journal_bytes: usize,
     /// The most rows whose newer messages a resend is compared with. They take about 50 MiB.
     pub resend_rows: usize,
     /// The most messages that a resend appends at once.
     pub resend_slice: usize,
-    /// The most messages of a queue that are received and not deleted. Their register limits it too.
+    /// The most messages of a queue that are received and not deleted.
     pub received_messages: usize,
     /// The size of the register with what a sink has settled ahead of its cursor.
     pub settled_bytes: usize,
@@ -30,7 +32,8 @@ impl Default for EngineLimits {
         Self {
             resend_rows: 1_000_000,
             resend_slice: 1_000,
-            received_messages: usize::MAX,
+            received_messages: 120_000,
+            journal_bytes: 1 << 20,
             lookahead_records: 100_000,
             window_records: 16_384,
             window_bytes: 16 << 20,

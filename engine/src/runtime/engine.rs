@@ -87,6 +87,12 @@ pub fn allow_formats(engine: &Engine, is_allowed: impl Fn(GatedFormat) -> bool) 
     }
 }
 
+/// Lets the queues of a workflow that has failed hand out their messages for a while, before the run
+/// ends. It is for a caller that would wait that long before it starts the workflow again.
+pub fn linger_after_failures(engine: &Engine, time: std::time::Duration) {
+    engine.inner.resources.linger.get_or_init(|| time);
+}
+
 /// Creates an engine with other limits than the usual ones.
 pub fn engine_with_limits(options: EngineOptions, limits: EngineLimits) -> Engine {
     Engine::with_limits(options, limits)
@@ -110,6 +116,7 @@ impl Engine {
             .map(|log| OpenDirectory::new(log.dir()));
         let resources = EngineResources {
             limits,
+            linger: Arc::default(),
             rewrites: Arc::default(),
 
             host: SinkHost::default(),

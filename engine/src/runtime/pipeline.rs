@@ -17,6 +17,7 @@ mod deliveries;
 mod inputs;
 mod lag;
 mod outcome;
+mod queue_limits;
 mod quota;
 mod reading;
 mod savepoints;
@@ -28,9 +29,10 @@ mod workflow;
 use std::{
     future::Future,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicBool, AtomicU64},
     },
+    time::Duration,
 };
 
 use hermod_sdk::{ErrorCause, SinkHost, SourceFactory, Text};
@@ -44,6 +46,7 @@ use super::options::EngineOptions;
 use crate::{
     buffer::{
         WorkflowBuffer,
+        attempts::StoredAttempts,
         checkpoint::Checkpointer,
         intents::{IntentDirectory, SinkIntents},
         ownership::PositionReplica,
@@ -105,7 +108,7 @@ pub(crate) struct PipelineShared {
     /// Start of the run, in milliseconds since the Unix epoch.
     started_ms: i64,
     pub(crate) progress: Arc<DeliveryProgress>,
-    pub(crate) checkpoint: std::sync::OnceLock<Arc<Checkpointer>>,
+    pub(crate) checkpoint: OnceLock<Arc<Checkpointer>>,
     pub(crate) status: WorkflowStatusReporter,
     pub(crate) versions: GraphVersions,
     pub(crate) taps: Arc<TapRegistry>,
@@ -129,6 +132,8 @@ pub(crate) struct PipelineShared {
     pub(crate) abort: CancellationToken,
     /// Canceled when the workflow has stopped.
     pub(crate) stopped: CancellationToken,
+    /// Set once the run has failed, if its queues go on for a while.
+    has_lingered: AtomicBool,
 }
 
 impl PipelineShared {
@@ -151,6 +156,8 @@ pub(crate) struct EngineResources {
     /// The requests to trim what operators no longer hold (I15).
     pub(crate) rewrites: Arc<StateRewrites>,
     pub(crate) limits: EngineLimits,
+    /// For how long the queues of a failed workflow go on. Unless it is set, they stop at once.
+    pub(crate) linger: Arc<OnceLock<Duration>>,
     pub(crate) replay_tally: Arc<ReplayTally>,
 }
 
@@ -164,6 +171,8 @@ pub(crate) struct Pipeline {
     gates: FormatGates,
     /// What earlier runs have parked, by sink. Empty with a ring buffer.
     parked: Vec<ParkingLot>,
+    /// What the consumers of each queue hold, until its delivery starts.
+    attempts: std::sync::Mutex<Vec<StoredAttempts>>,
     key_history: KeyHistory,
     healing_steps: Vec<Option<GraphVersions>>,
     replay_tally: Arc<ReplayTally>,
@@ -180,6 +189,7 @@ pub(crate) struct Pipeline {
     crash_registration: Option<CrashRegistration>,
     /// Canceled when another node may take over the log, which then fails every write.
     log_revoked: CancellationToken,
+    linger: Option<Duration>,
 }
 
 /// Handles to the running components and their results.
@@ -238,13 +248,7 @@ impl Pipeline {
                 self.shared.abort.cancel();
                 (WorkflowRunState::Stopped, None)
             }
-            Err(StopReason::Full { error }) => (
-                WorkflowRunState::Failed,
-                Some(Fault::new(ErrorCause::NoSpace, error)),
-            ),
-            Err(StopReason::Failed { error, cause }) => {
-                (WorkflowRunState::Failed, Some(Fault::new(cause, error)))
-            }
+            Err(reason) => (WorkflowRunState::Failed, fault_of(&reason)),
         };
         self.save_tables().await;
         if let Some(fault) = &reason {
@@ -283,5 +287,14 @@ impl Pipeline {
     /// Returns whether this run drains an orphaned buffer.
     fn is_draining_orphan(&self) -> bool {
         self.shared.scope != self.shared.plan.id
+    }
+}
+
+/// Returns `None` if the reason is no failure.
+fn fault_of(reason: &StopReason) -> Option<Fault> {
+    match reason {
+        StopReason::Cancelled => None,
+        StopReason::Full { error } => Some(Fault::new(ErrorCause::NoSpace, error.clone())),
+        StopReason::Failed { error, cause } => Some(Fault::new(*cause, error.clone())),
     }
 }

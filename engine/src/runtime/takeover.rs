@@ -533,8 +533,8 @@ async fn recover(
     };
     let name = keys::parked_streams(file.name());
     // An aborted run may have left a write that is not yet durable, and thus not readable.
-    for stream in parked::streams(log.log(), file.name()) {
-        if stream.first < stream.next {
+    for stream in log.log().streams() {
+        if stream.first < stream.next && keys::accompanies(&stream.name, file.name()) {
             let arrival = log.log().arrival(stream.id, Seq(stream.next.0 - 1));
             arrival.await.map_err(|error| corrupt(&name, &error))?;
         }

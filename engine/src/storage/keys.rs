@@ -34,6 +34,7 @@
 //! | `parking/{workflow}/{sink}` | register | the oldest parked sequence number of a sink |
 //! | `failing/{workflow}/{sink}` | register | how long records have been failing ([`super::failure_clocks`]) |
 //! | `received/{workflow}/{sink}` | register | what the consumers of a queue hold ([`super::receipts`]) |
+//! | `attempts/{workflow}/{instance}/{id}` | stream | the journal that this register names ([`super::attempts`]) |
 //! | `updated/{workflow}` | register | ID of the latest update of the backlog's steps, u64 |
 //! | `former/{workflow}/{part}` | register | the steps that such updates have replaced, as JSON ([`crate::buffer::former_steps`]) |
 //! | `ordered/{workflow}` | register | ID of the latest order for a removed sink that the buffer has followed, u64 |
@@ -215,6 +216,21 @@ pub(crate) fn held_by(scope: &str, step: &str) -> String {
 /// Returns the prefix of the streams with the parked records of a buffer.
 pub(crate) fn parked_streams(buffer_stream: &str) -> String {
     format!("{}/", buffer_stream.replacen("buf/", "park/", 1))
+}
+
+/// Returns the prefix of the journals of a buffer's queues.
+pub(crate) fn queue_journals(buffer_stream: &str) -> String {
+    format!("{}/", buffer_stream.replacen("buf/", "attempts/", 1))
+}
+
+pub(crate) fn queue_journal(buffer_stream: &str, id: u64) -> String {
+    format!("{}{id:016x}", queue_journals(buffer_stream))
+}
+
+/// Returns whether a stream has parked records or a journal of a buffer.
+pub(crate) fn accompanies(stream: &str, buffer_stream: &str) -> bool {
+    stream.starts_with(&parked_streams(buffer_stream))
+        || stream.starts_with(&queue_journals(buffer_stream))
 }
 
 /// Returns the workflow whose parked records a stream holds, if it holds any.

@@ -1,27 +1,73 @@
-//! The messages of a queue that are received and not yet settled, format 1. See `docs/formats/contents.md`.
+//! The register of a queue. In format 1, it lists the messages that are received and not yet settled.
+//! In format 2, it names the [journal](super::attempts) that has them. See `docs/formats/contents.md`.
 
 use std::collections::BTreeMap;
 
 use super::settled::{RecordId, put_numbers, take_number};
 
-const FORMAT: u64 = 1;
+const LIST_FORMAT: u64 = 1;
+const JOURNAL_FORMAT: u64 = 2;
 
 /// How many fit in a register of 64 KiB, at up to 32 bytes each (I9).
 pub(crate) const RECEIVED_MAX: usize = 2_000;
 
 /// The latest attempt at a record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ReceiveState {
     pub(crate) receives: u32,
+    /// How many of the receives were no failure of this record, because an earlier one of its key failed.
+    pub(crate) excused: u32,
     pub(crate) first_received_ms: i64,
     pub(crate) visible_ms: i64,
-    /// Whether it was deleted before this run had read it.
+    /// Whether it is deleted, but has yet to be read again or follows an unsettled record of its key.
     pub(crate) is_deleted: bool,
     /// Identifies the records of a split message, which may differ when it is evaluated again.
     pub(crate) digest: u32,
+    /// The hash of its key.
+    pub(crate) key: u64,
+    /// Identifies the receive if that can be repeated, and is otherwise 0.
+    pub(crate) request: u64,
 }
 
-pub(crate) fn encode(
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum ReceiptRegister {
+    List(BTreeMap<RecordId, ReceiveState>),
+    Journal {
+        /// Tells it from the buffer's other journals.
+        id: u64,
+        /// About how many it has.
+        attempts: u64,
+    },
+}
+
+impl ReceiptRegister {
+    pub(crate) fn decode(mut bytes: &[u8]) -> Option<Self> {
+        match take_number(&mut bytes)? {
+            LIST_FORMAT => decode_list(bytes).map(Self::List),
+            JOURNAL_FORMAT => Some(Self::Journal {
+                id: take_number(&mut bytes)?,
+                attempts: take_number(&mut bytes)?,
+            }),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn attempts(&self) -> u64 {
+        match self {
+            Self::List(states) => states.len() as u64,
+            Self::Journal { attempts, .. } => *attempts,
+        }
+    }
+}
+
+pub(crate) fn encode_journal(id: u64, attempts: usize) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    put_numbers(&mut bytes, &[JOURNAL_FORMAT, id, attempts as u64]);
+    bytes
+}
+
+/// Returns `None` if there is nothing to store.
+pub(crate) fn encode_list(
     states: impl ExactSizeIterator<Item = (RecordId, ReceiveState)>,
 ) -> Option<Vec<u8>> {
     if states.len() == 0 {
@@ -29,7 +75,7 @@ pub(crate) fn encode(
     }
 
     let mut bytes = Vec::new();
-    put_numbers(&mut bytes, &[FORMAT]);
+    put_numbers(&mut bytes, &[LIST_FORMAT]);
     for (id, state) in states {
         put_numbers(
             &mut bytes,
@@ -47,9 +93,7 @@ pub(crate) fn encode(
     Some(bytes)
 }
 
-pub(crate) fn decode(mut bytes: &[u8]) -> Option<BTreeMap<RecordId, ReceiveState>> {
-    take_number(&mut bytes).filter(|format| *format == FORMAT)?;
-
+fn decode_list(mut bytes: &[u8]) -> Option<BTreeMap<RecordId, ReceiveState>> {
     let mut states = BTreeMap::new();
     while !bytes.is_empty() {
         let mut next = || take_number(&mut bytes);
@@ -65,6 +109,9 @@ pub(crate) fn decode(mut bytes: &[u8]) -> Option<BTreeMap<RecordId, ReceiveState
                 visible_ms: next()? as i64,
                 is_deleted: next()? != 0,
                 digest: next()? as u32,
+                // Until the record is read again, it shares its key with no other.
+                key: id.seq ^ (id.part as u64).reverse_bits(),
+                ..ReceiveState::default()
             },
         );
     }
@@ -84,12 +131,24 @@ mod tests {
             visible_ms: 5,
             is_deleted: true,
             digest: 6,
+            key: (1 << 62) + 300,
+            ..ReceiveState::default()
         };
         let bytes = [1, 0xac, 0x02, 2, 3, 4, 5, 1, 6];
 
-        assert_eq!(encode([(id, state)].into_iter()).unwrap(), bytes);
-        assert_eq!(decode(&bytes), Some([(id, state)].into()));
-        assert_eq!(decode(&bytes[..7]), None);
+        assert_eq!(encode_list([(id, state)].into_iter()).unwrap(), bytes);
+        assert_eq!(
+            ReceiptRegister::decode(&bytes),
+            Some(ReceiptRegister::List([(id, state)].into()))
+        );
+        assert_eq!(ReceiptRegister::decode(&bytes[..7]), None);
+    }
+
+    #[test]
+    fn format_2_names_a_journal() {
+        let journal = ReceiptRegister::Journal { id: 7, attempts: 3 };
+        assert_eq!(encode_journal(7, 3), [2, 7, 3]);
+        assert_eq!(ReceiptRegister::decode(&[2, 7, 3]), Some(journal));
     }
 
     #[test]
@@ -104,10 +163,11 @@ mod tests {
             visible_ms: 1 << 41,
             is_deleted: false,
             digest: u32::MAX,
+            ..ReceiveState::default()
         };
 
         assert!(
-            encode(std::iter::repeat_n((id, state), RECEIVED_MAX))
+            encode_list(std::iter::repeat_n((id, state), RECEIVED_MAX))
                 .unwrap()
                 .len()
                 <= 64 << 10

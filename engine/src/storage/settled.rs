@@ -32,7 +32,57 @@ enum SettledEntry {
     Parts { digest: u64, bits: Vec<u64> },
 }
 
+/// A change to [`SettledRanges`], as the journal of a queue stores it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum SettledChange {
+    Range(Range<u64>),
+    /// One record of a message. The digest identifies all of the message's records.
+    Part {
+        id: RecordId,
+        digest: u64,
+    },
+    /// Nothing is settled from this sequence number on.
+    Forget(u64),
+}
+
 impl SettledRanges {
+    pub(crate) fn apply(&mut self, change: SettledChange) {
+        match change {
+            SettledChange::Range(seqs) => self.insert(seqs),
+            SettledChange::Part { id, .. } if self.contains(id.seq) => {}
+            SettledChange::Part { id, digest } => {
+                if self.has_other_parts(id.seq, digest) {
+                    self.forget(id.seq);
+                }
+                self.insert_part(id.seq, digest, id.part);
+            }
+            SettledChange::Forget(seq) => self.forget(seq),
+        }
+    }
+
+    /// Returns the changes that make these ranges, in log order.
+    pub(crate) fn changes(&self) -> Vec<SettledChange> {
+        let mut changes = Vec::with_capacity(self.0.len());
+        for (&seq, entry) in &self.0 {
+            match entry {
+                SettledEntry::Until(end) => changes.push(SettledChange::Range(seq..*end)),
+                SettledEntry::Parts { digest, bits } => {
+                    let parts = (0..bits.len() * 64).filter(|part| self.contains_part(seq, *part));
+                    changes.extend(parts.map(|part| SettledChange::Part {
+                        id: RecordId { seq, part },
+                        digest: *digest,
+                    }));
+                }
+            }
+        }
+        changes
+    }
+
+    /// Returns the number of ranges and of partly settled messages.
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
     pub(crate) fn contains(&self, seq: u64) -> bool {
         self.covers(&(seq..seq + 1))
     }
@@ -60,17 +110,17 @@ impl SettledRanges {
         self.contains(seq) || self.0.range(seq..).next().is_some()
     }
 
-    /// Returns the ranges that [`verify_parts`](Self::verify_parts) cannot take back.
+    /// Returns the first message that is partly settled. Only what precedes it cannot be forgotten.
+    pub(crate) fn first_partial(&self) -> Option<u64> {
+        let mut entries = self.0.iter();
+        entries.find_map(|(seq, entry)| matches!(entry, SettledEntry::Parts { .. }).then_some(*seq))
+    }
+
+    /// Returns the ranges that cannot be forgotten.
     pub(crate) fn certain(&self) -> Self {
-        let whole = self
-            .0
-            .iter()
-            .take_while(|(_, entry)| matches!(entry, SettledEntry::Until(_)));
-        Self(
-            whole
-                .map(|(start, entry)| (*start, entry.clone()))
-                .collect(),
-        )
+        let mut certain = self.clone();
+        certain.forget(self.first_partial().unwrap_or(u64::MAX));
+        certain
     }
 
     pub(crate) fn contains_part(&self, seq: u64, part: usize) -> bool {
@@ -102,8 +152,7 @@ impl SettledRanges {
         self.0.insert(range.start, SettledEntry::Until(range.end));
     }
 
-    /// Adds one record of a message. The digest identifies all of the message's records.
-    pub(crate) fn insert_part(&mut self, seq: u64, digest: u64, part: usize) {
+    fn insert_part(&mut self, seq: u64, digest: u64, part: usize) {
         let entry = self.0.entry(seq).or_insert(SettledEntry::Parts {
             digest,
             bits: Vec::new(),
@@ -114,12 +163,15 @@ impl SettledRanges {
         }
     }
 
-    /// Forgets everything from a partly settled message on, if the steps have made other records of
-    /// it this time. All of those are written, so the later messages of their keys must follow again.
-    pub(crate) fn verify_parts(&mut self, seq: u64, actual: u64) {
-        if matches!(self.0.get(&seq), Some(SettledEntry::Parts { digest, .. }) if *digest != actual)
-        {
-            self.0.retain(|start, _| *start < seq);
+    /// Returns whether a message is partly settled, and the steps had made other records of it.
+    pub(crate) fn has_other_parts(&self, seq: u64, actual: u64) -> bool {
+        matches!(self.0.get(&seq), Some(SettledEntry::Parts { digest, .. }) if *digest != actual)
+    }
+
+    fn forget(&mut self, seq: u64) {
+        self.0.split_off(&seq);
+        if let Some(SettledEntry::Until(end)) = self.0.values_mut().next_back() {
+            *end = seq.min(*end);
         }
     }
 

@@ -136,7 +136,7 @@ fn build_plan(
     pitfalls::warn_of_unwritable_deletes(bundle, report);
     pitfalls::warn_of_windows_without_unit(bundle, report);
     assemble(settings?, &sources, sinks, edition, report)
-        .inspect(|plan| super::queue::check(plan, report))
+        .inspect(|plan| super::queue::check(plan, edition, report))
 }
 
 fn assemble(
@@ -192,7 +192,9 @@ fn assemble(
         && settings.options.buffer_location == BufferLocation::Cluster
         && !has_local_source;
     let is_rereadable = source.as_ref().is_none_or(|source| source.rereadable);
-    let acknowledge = settings.level(is_rereadable && !trusts_replicas, report);
+    let has_queue = used.plans.iter().any(|plan| plan.factory.queue().is_some());
+    let trusts_log = trusts_replicas || (has_queue && edition.acknowledges_queues_from_log());
+    let acknowledge = settings.level(is_rereadable && !trusts_log, report);
 
     let source = source?;
     settings.options.replicates_source = is_rereadable && trusts_replicas;

@@ -70,6 +70,11 @@ impl Edition {
         self >= Self(3)
     }
 
+    /// Returns whether a workflow with a queue acknowledges its source from the log, with any buffer.
+    pub fn acknowledges_queues_from_log(self) -> bool {
+        self >= Self(3)
+    }
+
     /// Returns whether the sources and sinks that a workflow's file defines belong to that workflow.
     pub fn owns_inline_parts(self) -> bool {
         self >= Self(3)

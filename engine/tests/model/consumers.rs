@@ -2,19 +2,21 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    num::NonZeroU64,
     time::Duration,
 };
 
 use hermod_engine::{
     Workflow,
     internal::{
-        EngineLimits, QueueError, QueueRequest, QueueResponse, ReceiptError, ReceiptUpdate,
-        ReceiveOptions, ReceivedMessage,
+        EngineLimits, GatedFormat, QueueError, QueueRequest, QueueResponse, ReceiptError,
+        ReceiptUpdate, ReceiveOptions, ReceivedMessage,
     },
 };
-use hermod_sdk::{OutputFormat, RequestUnit, Secret, internal::QueueSettings};
-use hermod_testkit::is_long_run;
+use hermod_sdk::{Message, OutputFormat, RequestUnit, Secret, internal::QueueSettings};
+use hermod_testkit::{is_long_run, sweep_seeds};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
+use serde_json::json;
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep},
@@ -25,6 +27,7 @@ use super::{
     per_key::{KeyedScenario, until},
     service::KeyedService,
 };
+use crate::kit::{edge, node, open_log};
 
 /// A visibility timeout that outlasts a test. Simulated minutes can pass during one real disk write.
 const HIDDEN: Duration = Duration::from_hours(12);
@@ -32,16 +35,32 @@ const HIDDEN: Duration = Duration::from_hours(12);
 const PATIENCE: Duration = Duration::from_hours(6);
 const SECOND: Duration = Duration::from_secs(1);
 
-fn scenario(keys: usize, messages: usize, max_receives: Option<u32>) -> KeyedScenario {
-    let mut service = KeyedService::new(RequestUnit::Message, keys);
-    service.queue = Some(QueueSettings {
+fn scenario(
+    keys: usize,
+    messages: usize,
+    change: impl FnOnce(&mut QueueSettings),
+) -> KeyedScenario {
+    let mut settings = QueueSettings {
         name: "q".to_owned(),
         secret: Secret::new("secret"),
+        previous_secret: None,
         format: OutputFormat::Payload,
         visibility_timeout: HIDDEN,
-        max_receives,
-    });
+        max_receives: None,
+        messages_per_key: 1,
+        max_age: None,
+        max_backlog_bytes: None,
+        allows_purge: false,
+    };
+    change(&mut settings);
+
+    let mut service = KeyedService::new(RequestUnit::Message, keys);
+    service.queue = Some(settings);
     KeyedScenario::new(&service, messages, 4)
+}
+
+fn seqs(messages: &[ReceivedMessage]) -> Vec<u64> {
+    messages.iter().map(|message| message.seq).collect()
 }
 
 async fn call(workflow: &Workflow, request: QueueRequest) -> Result<QueueResponse, QueueError> {
@@ -55,19 +74,36 @@ async fn receive(
     visibility: Duration,
     wait: Duration,
 ) -> Vec<ReceivedMessage> {
-    match call(
-        workflow,
-        QueueRequest::Receive(ReceiveOptions {
-            messages,
-            visibility: Some(visibility),
-            wait,
-        }),
-    )
-    .await
-    {
+    let options = ReceiveOptions {
+        messages,
+        visibility: Some(visibility),
+        wait,
+        attempt: None,
+    };
+    receive_with(workflow, options).await
+}
+
+async fn receive_with(workflow: &Workflow, options: ReceiveOptions) -> Vec<ReceivedMessage> {
+    match call(workflow, QueueRequest::Receive(options)).await {
         Ok(QueueResponse::Receive(messages)) => messages,
         other => panic!("{other:?} {:?}", workflow.status()),
     }
+}
+
+async fn receive_exactly(workflow: &Workflow, count: usize) -> Vec<ReceivedMessage> {
+    let mut held = Vec::new();
+    while held.len() < count {
+        let more = receive(workflow, 500.min(count - held.len()), HIDDEN, PATIENCE).await;
+        assert!(!more.is_empty(), "{:?}", workflow.flows());
+        held.extend(more);
+    }
+    held
+}
+
+/// Waits until the queue has read every message, as far as it can.
+async fn until_read(workflow: &Workflow, count: u64) {
+    until(workflow, || workflow.status().next == count).await;
+    sleep(Duration::from_mins(1)).await;
 }
 
 async fn update(
@@ -75,16 +111,20 @@ async fn update(
     message: &ReceivedMessage,
     visibility: Option<Duration>,
 ) -> Result<(), ReceiptError> {
-    match call(
-        workflow,
-        QueueRequest::Update(vec![ReceiptUpdate {
-            receipt: message.receipt.clone(),
-            visibility,
-        }]),
-    )
-    .await
-    {
-        Ok(QueueResponse::Update(results)) => results[0],
+    update_all(workflow, [message], visibility).await[0]
+}
+
+async fn update_all(
+    workflow: &Workflow,
+    messages: impl IntoIterator<Item = &ReceivedMessage>,
+    visibility: Option<Duration>,
+) -> Vec<Result<(), ReceiptError>> {
+    let updates = messages.into_iter().map(|message| ReceiptUpdate {
+        receipt: message.receipt.clone(),
+        visibility,
+    });
+    match call(workflow, QueueRequest::Update(updates.collect())).await {
+        Ok(QueueResponse::Update(results)) => results,
         other => panic!("{other:?} {:?}", workflow.status()),
     }
 }
@@ -111,22 +151,31 @@ impl ConsumerModel {
 
     async fn receive(&mut self, workflow: &Workflow) {
         let is_slow = self.rng.random_bool(0.8);
-        for message in receive(
+        let visibility = if is_slow { HIDDEN } else { SECOND };
+        let messages = receive(
             workflow,
-            self.rng.random_range(1..5),
-            if is_slow { HIDDEN } else { SECOND },
+            self.rng.random_range(1..8),
+            visibility,
             SECOND / 10,
         )
-        .await
-        {
+        .await;
+        let held_keys: BTreeSet<u64> = self.hidden.iter().map(|seq| seq % self.keys).collect();
+        let mut response = BTreeSet::new();
+
+        for message in messages {
             let seq = message.seq;
             assert_eq!(message.body, format!(r#"{{"n":{seq}}}"#));
             assert!(!self.deleted.contains(&seq), "{seq} was deleted");
-            assert!(!self.hidden.contains(&seq), "{seq} has two consumers");
             assert!(
-                seq < self.keys || self.deleted.contains(&(seq - self.keys)),
+                !held_keys.contains(&(seq % self.keys)),
+                "the key of {seq} has two consumers"
+            );
+            let mut earlier = (seq % self.keys..seq).step_by(self.keys as usize);
+            assert!(
+                earlier.all(|seq| self.deleted.contains(&seq) || response.contains(&seq)),
                 "I4: {seq}"
             );
+            response.insert(seq);
             assert_eq!(
                 self.receives.insert(seq, message.receives).unwrap_or(0) + 1,
                 message.receives
@@ -166,11 +215,20 @@ impl ConsumerModel {
 fn i4_consumers_get_each_key_in_order_until_it_is_deleted() {
     const MESSAGES: usize = 80;
 
-    for seed in 0..if is_long_run() { 200 } else { 6 } {
+    for seed in sweep_seeds(if is_long_run() { 200 } else { 8 }) {
         eprintln!("seed {seed}");
         let mut rng = StdRng::seed_from_u64(seed);
         let keys = rng.random_range(2..12);
-        let mut scenario = scenario(keys as usize, MESSAGES, None);
+        let messages_per_key = rng.random_range(1..5);
+        let mut scenario = scenario(keys as usize, MESSAGES, |queue| {
+            queue.messages_per_key = messages_per_key;
+        });
+        // The first runs are those of a cluster that is being upgraded.
+        let old_runs = if messages_per_key == 1 {
+            rng.random_range(0..5)
+        } else {
+            0
+        };
         let mut model = ConsumerModel {
             rng,
             keys,
@@ -180,12 +238,16 @@ fn i4_consumers_get_each_key_in_order_until_it_is_deleted() {
             deleted: BTreeSet::new(),
         };
 
-        for _ in 0..8 {
+        for run in 0..8 {
+            scenario.forbidden = (run < old_runs).then_some(GatedFormat::QueueJournal);
             scenario.limits = EngineLimits {
-                received_messages: model.rng.random_range(1..12),
-                settled_bytes: EngineLimits::default().settled_bytes,
+                received_messages: model.rng.random_range(1..20),
+                journal_bytes: model.rng.random_range(1..2_000),
                 ..shrink(&mut model.rng)
             };
+            if run < old_runs {
+                scenario.limits.settled_bytes = EngineLimits::default().settled_bytes;
+            }
             let steps = model.rng.random_range(0..30);
             scenario.run(async |workflow| {
                 for _ in 0..steps {
@@ -209,7 +271,8 @@ fn i4_consumers_get_each_key_in_order_until_it_is_deleted() {
 
 #[test]
 fn i14_key_that_a_consumer_holds_is_parked_and_others_continue() {
-    let mut scenario = scenario(2, 60, None);
+    let mut scenario = scenario(2, 60, |_| ());
+    scenario.limits.lookahead_records = 8;
     scenario.limits.window_records = 8;
     scenario.plan.sinks[0].delivery.batch.messages = 1;
 
@@ -229,7 +292,7 @@ fn i14_key_that_a_consumer_holds_is_parked_and_others_continue() {
 
 #[test]
 fn i3_receives_count_across_crashes_and_end_in_a_dead_letter() {
-    let scenario = scenario(1, 2, Some(2));
+    let scenario = scenario(1, 2, |queue| queue.max_receives = Some(2));
     let mut held = None;
 
     for (seq, dead_letters) in [(0, 0), (0, 0), (1, 1)] {
@@ -250,11 +313,10 @@ fn i3_receives_count_across_crashes_and_end_in_a_dead_letter() {
 
 #[test]
 fn i9_messages_in_flight_and_waiting_polls_are_limited() {
-    scenario(2_001, 2_001, None).run(async |workflow| {
-        let mut held = Vec::new();
-        while held.len() < 2_000 {
-            held.extend(receive(workflow, 500, HIDDEN, PATIENCE).await);
-        }
+    let mut scenario = scenario(2_001, 2_001, |_| ());
+    scenario.forbidden = Some(GatedFormat::QueueJournal);
+    scenario.run(async |workflow| {
+        let held = receive_exactly(workflow, 2_000).await;
 
         let mut polls = JoinSet::new();
         for _ in 0..=1_000 {
@@ -263,6 +325,7 @@ fn i9_messages_in_flight_and_waiting_polls_are_limited() {
                 messages: 1,
                 visibility: None,
                 wait: PATIENCE,
+                attempt: None,
             });
             polls.spawn(async move { call(&workflow, request).await });
         }
@@ -282,4 +345,186 @@ fn i9_messages_in_flight_and_waiting_polls_are_limited() {
             other => panic!("{other:?}"),
         }
     });
+}
+
+/// Postpones every other message, deletes the rest, and then checks both after a crash.
+fn postpone(count: usize, limits: EngineLimits) {
+    let mut scenario = scenario(2 * count + 1, 2 * count + 1, |_| ());
+    scenario.limits = limits;
+
+    let mut postponed = Vec::new();
+    scenario.run(async |workflow| {
+        while postponed.len() < count {
+            // The last ones come one by one, as each delete makes room.
+            let wanted = 250.min(count - postponed.len());
+            let received = receive_exactly(workflow, wanted).await;
+            let (kept, done): (Vec<_>, Vec<_>) =
+                received.into_iter().partition(|it| it.seq % 2 == 1);
+            update_all(workflow, &done, None).await;
+            update_all(workflow, &kept, Some(HIDDEN)).await;
+            postponed.extend(kept);
+        }
+        assert_eq!(receive(workflow, 1, HIDDEN, SECOND).await.len(), 0);
+        let bottleneck = workflow.flows().remove(0).bottleneck.unwrap();
+        assert!(
+            bottleneck.contains(&format!("{count} messages")),
+            "{bottleneck}"
+        );
+    });
+
+    scenario.run(async |workflow| {
+        update(workflow, &postponed[count - 1], None).await.unwrap();
+        let next = receive(workflow, 500, HIDDEN, PATIENCE).await;
+        assert_eq!(seqs(&next), [2 * count as u64]);
+    });
+}
+
+#[test]
+fn i9_postponed_messages_exceed_the_look_ahead_and_the_registers() {
+    let limits = EngineLimits {
+        received_messages: 2_100,
+        lookahead_records: 300,
+        window_records: 100,
+        settled_bytes: 100,
+        parked_keys: 0,
+        ..EngineLimits::default()
+    };
+    postpone(2_100, limits);
+}
+
+#[test]
+#[ignore = "long: 240,000 messages"]
+fn i9_a_queue_holds_120_000_postponed_messages() {
+    postpone(120_000, EngineLimits::default());
+}
+
+#[test]
+fn i13_a_message_that_crashes_its_worker_takes_no_others_along() {
+    const POISON: u64 = 4;
+
+    for (keys, max_receives) in [(10, 2), (10, 5), (2, 2), (1, 1)] {
+        let scenario = scenario(keys, 10, |queue| {
+            queue.max_receives = Some(max_receives);
+            queue.messages_per_key = 10;
+        });
+        scenario.run(async |workflow| {
+            until_read(workflow, 10).await;
+            let mut deleted = BTreeSet::new();
+            while deleted.len() < 9 {
+                let messages = receive(workflow, 10, HIDDEN, PATIENCE).await;
+                assert!(!messages.is_empty(), "{keys} keys: only {deleted:?}");
+                // With a single attempt, a worker must delete as it goes.
+                let crash = messages.iter().position(|it| it.seq == POISON);
+                let done =
+                    crash.map_or(messages.len(), |at| if max_receives == 1 { at } else { 0 });
+                update_all(workflow, &messages[..done], None).await;
+                update_all(workflow, &messages[done..], Some(Duration::ZERO)).await;
+                deleted.extend(seqs(&messages[..done]));
+            }
+            assert!(workflow.status().dead_letters <= Some(1));
+        });
+    }
+}
+
+#[test]
+fn i1_a_receive_is_repeated_after_a_crash() {
+    let scenario = scenario(2, 6, |queue| {
+        queue.max_receives = Some(1);
+        queue.messages_per_key = 2;
+    });
+    let options = ReceiveOptions {
+        messages: 10,
+        visibility: None,
+        wait: PATIENCE,
+        attempt: NonZeroU64::new(7),
+    };
+
+    let mut lost = Vec::new();
+    scenario.run(async |workflow| {
+        until_read(workflow, 6).await;
+        lost = receive_with(workflow, options).await;
+    });
+    scenario.run(async |workflow| {
+        let again = receive_with(workflow, options).await;
+        assert_eq!(seqs(&again), [0, 1, 2, 3]);
+        assert!(again.iter().all(|message| message.receives == 1));
+
+        update_all(workflow, &lost, None).await;
+        assert_eq!(seqs(&receive_with(workflow, options).await), [4, 5]);
+    });
+}
+
+#[test]
+fn i14_an_edit_waits_for_held_messages_only_if_it_changes_their_keys() {
+    for (program, waits) in [(".seen = true", false), (".n = 0", true)] {
+        let mut scenario = scenario(3, 2, |_| ());
+        scenario.set("shard_key", "n");
+        scenario.limits.parked_keys = 0;
+        let mut held = Vec::new();
+        scenario.run(async |workflow| held = receive_exactly(workflow, 2).await);
+
+        let graph = &mut scenario.plan.graph;
+        graph
+            .nodes
+            .push(node("step", "mapping", "", json!({"vrl": program})));
+        graph.edges = vec![edge("source", "step", ""), edge("step", "to-out", "")];
+        scenario.source.add([Message::new("2", r#"{"n":2}"#)]);
+        scenario.run(async |workflow| {
+            if waits {
+                until_read(workflow, 3).await;
+                assert!(receive(workflow, 1, HIDDEN, SECOND).await.is_empty());
+                update_all(workflow, &held, None).await;
+            }
+            assert_eq!(seqs(&receive(workflow, 1, HIDDEN, PATIENCE).await), [2]);
+        });
+    }
+}
+
+#[test]
+fn i9_the_journal_is_compacted_and_goes_with_its_queue() {
+    let mut scenario = scenario(10, 300, |_| ());
+    scenario.limits.journal_bytes = 1_000;
+    let journal_bytes = |scenario: &KeyedScenario| {
+        let mut streams = open_log(scenario.dir.path()).streams().into_iter();
+        streams
+            .find(|it| it.name.starts_with("attempts/"))
+            .map(|it| it.bytes)
+    };
+
+    scenario.run(async |workflow| {
+        for _ in 0..30 {
+            update_all(workflow, &receive_exactly(workflow, 10).await, None).await;
+        }
+    });
+    assert!(journal_bytes(&scenario).unwrap() < 3_000);
+
+    scenario.run(async |workflow| assert_eq!(workflow.drain(PATIENCE).await.undelivered, 0));
+    scenario.run(async |_| ());
+    assert_eq!(journal_bytes(&scenario), None);
+}
+
+#[test]
+fn i13_a_backlog_beyond_its_size_loses_its_oldest_messages_parked_or_not() {
+    for parked_keys in [0, 8] {
+        let mut scenario = scenario(1, 0, |queue| queue.max_backlog_bytes = Some(100_000));
+        scenario.limits.lookahead_records = 1;
+        scenario.limits.window_records = 1;
+        scenario.plan.sinks[0].delivery.batch.messages = 1;
+        scenario.limits.parked_keys = parked_keys;
+        let message = |n: usize| Message::new(n.to_string(), "x".repeat(10_000)).with_key("a");
+        scenario.source.add((0..8).map(message));
+
+        scenario.run(async |workflow| {
+            let held = receive_exactly(workflow, 1).await;
+            until(workflow, || {
+                (workflow.flows()[0].parked > 0) == (parked_keys > 0)
+            })
+            .await;
+            scenario.source.add((8..12).map(message));
+            until(workflow, || workflow.flows()[0].queue.unwrap().dropped >= 3).await;
+
+            update(workflow, &held[0], None).await.unwrap();
+            assert_eq!(seqs(&receive_exactly(workflow, 1).await), [3]);
+        });
+    }
 }

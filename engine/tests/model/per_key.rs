@@ -7,7 +7,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use hermod_engine::{OnOutage, Workflow, WorkflowPlan, WorkflowRunState, internal::EngineLimits};
+use hermod_engine::{
+    OnOutage, Workflow, WorkflowPlan, WorkflowRunState,
+    internal::{EngineLimits, GatedFormat, allow_formats},
+};
 use hermod_sdk::{
     Message,
     RequestFailure::{Answered, Interrupted, NotSent},
@@ -37,6 +40,8 @@ pub(super) struct KeyedScenario {
     pub(super) plan: WorkflowPlan,
     pub(super) limits: EngineLimits,
     pub(super) backlog_update: u64,
+    /// What an earlier release, which may take over, cannot read.
+    pub(super) forbidden: Option<GatedFormat>,
 }
 
 impl KeyedScenario {
@@ -61,6 +66,7 @@ impl KeyedScenario {
             plan,
             limits: EngineLimits::default(),
             backlog_update: 0,
+            forbidden: None,
         }
     }
 
@@ -90,6 +96,9 @@ impl KeyedScenario {
         let log = open_log(self.dir.path());
         runtime().block_on(with_ticking_clock(async {
             let engine = limits::engine(&log, self.limits);
+            if let Some(forbidden) = self.forbidden {
+                allow_formats(&engine, |format| format != forbidden);
+            }
             let orders = hermod_engine::internal::SavedOrders {
                 backlog_update: Some(self.backlog_update),
                 sinks: Vec::new(),

@@ -53,6 +53,8 @@ pub enum AlertKind {
     StoreClock,
     /// A sink's target lacks messages that it had committed, and a user has yet to heal or accept that.
     TargetLoss,
+    /// A queue has recently dropped messages, because of their age or the size of its backlog.
+    QueueDropping,
 }
 
 /// The effective configuration of an alert rule.
@@ -103,7 +105,7 @@ impl AlertSettingError {
 const HOUR: u64 = 3_600;
 
 /// Each alert kind with its name, default limit and default delay in seconds.
-const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 19] = [
+const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 20] = [
     (AlertKind::WorkflowFailed, "workflow_failed", None, 30),
     (AlertKind::WorkflowStalled, "workflow_stalled", None, 300),
     (AlertKind::DeadLetters, "dead_letters", Some(100), 0),
@@ -128,6 +130,7 @@ const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 19] = [
     (AlertKind::AuditLog, "audit_log", Some(80), 0),
     (AlertKind::StoreClock, "store_clock", Some(600), 0),
     (AlertKind::TargetLoss, "target_loss", None, 0),
+    (AlertKind::QueueDropping, "queue_dropping", None, 0),
 ];
 
 impl AlertKind {
@@ -158,7 +161,7 @@ impl AlertKind {
             Self::ClockSkew | Self::ReplicaConflict => Release::V0_3,
             Self::SlowDisk => Release::V0_4,
             Self::AuditLog | Self::StoreClock => Release::V0_5,
-            Self::TargetLoss => Release::V0_6,
+            Self::TargetLoss | Self::QueueDropping => Release::V0_6,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Rule evaluation for tables whose copies have diverged, and for targets that have gone back.
+//! Rule evaluation for tables whose copies have diverged, and for sinks that have lost messages.
 
 use std::collections::BTreeMap;
 
@@ -12,6 +12,8 @@ pub struct TableObservation {
     pub diverged: BTreeMap<String, String>,
     /// By workflow, what the targets of its sinks have lost.
     pub target_losses: BTreeMap<String, String>,
+    /// By workflow, what its queues have dropped.
+    pub queue_drops: BTreeMap<String, String>,
 }
 
 impl TableObservation {
@@ -24,8 +26,13 @@ impl TableObservation {
             .target_losses
             .iter()
             .map(|entry| (AlertKind::TargetLoss, entry));
+        let drops = self
+            .queue_drops
+            .iter()
+            .map(|entry| (AlertKind::QueueDropping, entry));
         diverged
             .chain(losses)
+            .chain(drops)
             .filter_map(move |(kind, (workflow, tables))| {
                 rules.enabled_rule(kind)?;
                 Some(RuleViolation {

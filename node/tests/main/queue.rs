@@ -1,5 +1,7 @@
 //! The `queue` sink, with AWS's own clients and with `hermod queue receive`.
 
+mod operation;
+
 use std::{net::SocketAddr, path::Path, process::Command};
 
 use serde_json::{Value, json};
@@ -74,6 +76,47 @@ fn boto3_receives_deletes_and_gets_the_errors_of_sqs() {
         |line| line.starts_with("hermod_engine_queue_in_flight_messages") && line.ends_with(" 1")
     ));
     node.stop();
+}
+
+#[test]
+fn kombu_finds_the_queue_from_a_broker_url() {
+    let python = output_of(Command::new("../scripts/pypi").arg("kombu"));
+    let (_directory, node) = start(&workflow());
+    let body = send(node.address, 1);
+
+    let printed = output_of(Command::new(python).env("no_proxy", "*").args([
+        "tests/main/queue/kombu_worker.py",
+        &node.address.to_string(),
+        SECRET,
+    ]));
+
+    assert_eq!(printed, body);
+}
+
+#[test]
+fn i1_validation_warns_of_what_puts_a_queue_at_risk() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut document = workflow();
+    document["source"] = json!({"type": "generator"});
+
+    for (edition, secret, warnings) in [
+        (3, SECRET, &[][..]),
+        (2, SECRET, &["the source waits for the workers"]),
+        (3, "secret", &["can be guessed"]),
+    ] {
+        document["edition"] = edition.into();
+        document["sink"]["secret"] = secret.into();
+        write(directory.path(), "orders.json", &document);
+        let output = run(directory.path(), &["validate", "orders.json"]);
+        let printed = text(&output.stdout) + &text(&output.stderr);
+
+        assert_eq!(
+            printed.matches("queue `orders`").count(),
+            warnings.len(),
+            "{printed}"
+        );
+        assert!(warnings.iter().all(|it| printed.contains(it)), "{printed}");
+    }
 }
 
 #[test]

@@ -18,7 +18,7 @@ use crate::{
     context::PlatformContext,
     documents::compatibility::{
         AUDIT_RESERVE, BLOCKS, FIRST, KEPT_DEAD_LETTERS, NEWEST, OutdatedMember, PACKED_KEYS,
-        PARKED_INPUTS, PARKING, POSITION_PAGES, REPORT_POLL_INTERVAL, SNAPSHOT_ENDS,
+        PARKED_INPUTS, PARKING, POSITION_PAGES, QUEUE_JOURNAL, REPORT_POLL_INTERVAL, SNAPSHOT_ENDS,
     },
 };
 
@@ -166,6 +166,7 @@ pub(crate) fn allow_formats(engine: &hermod_engine::Engine, all_support: impl Fn
             GatedFormat::ParkedInputs => PARKED_INPUTS,
             GatedFormat::KeptDeadLetters => KEPT_DEAD_LETTERS,
             GatedFormat::PackedKeys => PACKED_KEYS,
+            GatedFormat::QueueJournal => QUEUE_JOURNAL,
         })
     });
 }

@@ -197,6 +197,17 @@ pub(crate) async fn call_peer<T: DeserializeOwned>(
     peer: &PeerNode,
     request: impl Into<NodeRequest>,
 ) -> Result<T, PlatformError> {
+    // Only a JSON value keeps the text of numbers for every type.
+    let value = call_peer_directly(context, peer, request).await?;
+    serde_json::from_value(value).map_err(|error| invalid_response(peer, &error))
+}
+
+/// Like [`call_peer`], for a response that is decoded straight from its bytes.
+pub(crate) async fn call_peer_directly<T: DeserializeOwned>(
+    context: &PlatformContext,
+    peer: &PeerNode,
+    request: impl Into<NodeRequest>,
+) -> Result<T, PlatformError> {
     let body = serde_json::to_vec(&request.into())
         .map_err(|error| PlatformError::new(PlatformErrorKind::Invalid, error.to_string()))?;
     let call = peers::call(context, peer, RpcTopic::Question, body.into());
@@ -211,16 +222,14 @@ pub(crate) async fn call_peer<T: DeserializeOwned>(
         };
         PlatformError::new(kind, format!("node `{}` did not respond", peer.name))
     })?;
-    let invalid_response = |error: serde_json::Error| {
-        let message = format!("invalid response from node `{}`: {error}", peer.name);
-        PlatformError::new(PlatformErrorKind::Unavailable, message)
-    };
-    let response: Result<serde_json::Value, NodeErrorResponse> =
-        serde_json::from_slice(&body).map_err(invalid_response)?;
-    match response {
-        Ok(value) => serde_json::from_value(value).map_err(invalid_response),
-        Err(NodeErrorResponse { kind, message }) => Err(PlatformError::new(kind, message)),
-    }
+    let response: Result<T, NodeErrorResponse> =
+        serde_json::from_slice(&body).map_err(|error| invalid_response(peer, &error))?;
+    response.map_err(|NodeErrorResponse { kind, message }| PlatformError::new(kind, message))
+}
+
+fn invalid_response(peer: &PeerNode, error: &serde_json::Error) -> PlatformError {
+    let message = format!("invalid response from node `{}`: {error}", peer.name);
+    PlatformError::new(PlatformErrorKind::Unavailable, message)
 }
 
 /// Adds one node's change counts to the total.

@@ -39,6 +39,9 @@ pub(crate) const UNREPLICATED_DATA: u32 = 11;
 /// First level that evaluates the input of a parked record when it loads it.
 pub(crate) const PARKED_INPUTS: u32 = 11;
 
+/// First level that reads the journal of a queue, and has the alert `queue_dropping`.
+pub(crate) const QUEUE_JOURNAL: u32 = 11;
+
 /// First level that discards or hands over the backlog of a removed sink.
 pub(crate) const SINK_ORDERS: u32 = 11;
 

@@ -84,6 +84,37 @@ pub(crate) fn local_source_warning(
     })
 }
 
+/// Says what a file buffer means for a queue in a cluster.
+pub(crate) fn queue_warning(
+    context: &PlatformContext,
+    bundle: &Value,
+) -> Option<DocumentDiagnostic> {
+    let bundle = BundleRef::from(bundle);
+    let queue = bundle.sinks().find(|sink| sink.kind() == "queue")?.id()?;
+    let sources: Vec<_> = bundle.sources().collect();
+    let workflow = bundle.workflow().members()?;
+    let has_file_buffer = match RequestedBuffer::of(workflow) {
+        RequestedBuffer::Cluster => false,
+        RequestedBuffer::Unspecified => !prefers_cluster(workflow, &sources),
+        RequestedBuffer::Other => {
+            matches!(
+                bundle.workflow().buffer().kind(),
+                Some("file" | "file_buffer")
+            )
+        }
+    };
+
+    (has_file_buffer && context.metadata.has_peers()).then(|| DocumentDiagnostic {
+        pointer: "/workflow".to_owned(),
+        message: format!(
+            "with a file buffer, the messages and receipts of sink `{queue}` stay on one node. \
+             After a failover, a key can have two workers at once. Write \
+             `buffer: {{type: cluster}}`"
+        ),
+        warning: true,
+    })
+}
+
 /// The cluster-wide facts that determine a workflow's buffer.
 pub(super) struct BufferChooser {
     placed: HashMap<String, PlacementRecord>,

@@ -182,6 +182,7 @@ pub(crate) fn differs(a: &ExtendedWorkflowStatus, b: &ExtendedWorkflowStatus) ->
                     sink.more.paused,
                     sink.more.bottleneck.is_some(),
                     sink.more.target_loss,
+                    sink.more.queue.is_some_and(|queue| queue.dropped > 0),
                 );
                 (sink.id.clone(), blocked_reason(&sink.trouble), flags)
             })

@@ -32,7 +32,10 @@ use std::{
 
 use futures_util::FutureExt;
 use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
-use hermod_engine::{TaskGroup, WorkflowOutcome, WorkflowRunState, internal::halt_if_superseded};
+use hermod_engine::{
+    TaskGroup, WorkflowOutcome, WorkflowRunState,
+    internal::{halt_if_superseded, linger_after_failures},
+};
 use hermod_host::node::{ServerBackend, WorkerMetrics};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKind, StoreEvent, StoreWatch};
@@ -136,6 +139,7 @@ impl WorkflowWorker {
         paths: Arc<EndpointDirectory>,
         metrics: &WorkerMetrics,
     ) -> Self {
+        linger_after_failures(&context.engine, RESTART_BACKOFF.0);
         let backlogs = Arc::new(BacklogStatus::new(metrics.stranded()));
         let reporter = Arc::new(WorkerReporter::new(context.clone(), backlogs.clone()));
         Self {
@@ -254,9 +258,14 @@ impl WorkflowWorker {
                 self.errors.with_label_values(&[&*self.context.guid]).inc();
             }
         }
-        self.backend.set_failures(self.failed.len());
+        let lingering = self
+            .running
+            .values()
+            .filter(|it| it.workflow.has_lingered());
+        let failed = self.failed.len() + lingering.count();
+        self.backend.set_failures(failed);
         let failures = self.failures.with_label_values(&[&*self.context.guid]);
-        failures.set(self.failed.len() as i64);
+        failures.set(failed as i64);
         timer.observe_duration();
     }
 
@@ -557,7 +566,7 @@ impl WorkflowWorker {
             hermod_api::ErrorCode::WorkflowStart.text(),
             desired.revision,
         );
-        let restart_delay = self.schedule_restart(id, desired);
+        let restart_delay = self.schedule_restart(id, desired, Duration::ZERO);
         tracing::error!(
             name: "cannot start workflow",
             code,
@@ -577,10 +586,15 @@ impl WorkflowWorker {
         self.reporter.set_inactive(id, inactive);
     }
 
-    /// Schedules a failed workflow's restart with exponential backoff, and returns the delay.
-    fn schedule_restart(&mut self, id: &str, desired: DesiredWorkflow) -> Duration {
+    /// Schedules a failed workflow's restart with exponential backoff, and returns the rest of the delay.
+    fn schedule_restart(
+        &mut self,
+        id: &str,
+        desired: DesiredWorkflow,
+        elapsed: Duration,
+    ) -> Duration {
         let attempts = self.failed.get(id).map_or(0, |failed| failed.attempts) + 1;
-        let delay = restart_delay(attempts);
+        let delay = restart_delay(attempts).saturating_sub(elapsed);
         let failed = FailedWorkflow {
             desired,
             attempts,
@@ -615,7 +629,8 @@ impl WorkflowWorker {
             .is_some_and(|error| self.fallbacks.note_failure(&id, &running, error));
         if has_failed && !falls_back {
             let code = hermod_api::ErrorCode::WorkflowFailed.text();
-            let restart_delay = self.schedule_restart(&id, running.desired);
+            let elapsed = RESTART_BACKOFF.0 * u32::from(running.workflow.has_lingered());
+            let restart_delay = self.schedule_restart(&id, running.desired, elapsed);
             tracing::error!(
                 name: "workflow will be restarted",
                 code,

@@ -197,13 +197,15 @@ impl RpcHandler for NodeRequestHandler {
     async fn handle(&self, call: RpcRequest, _: Duration) -> Result<Bytes, String> {
         let request =
             NodeRequest::parse(&call.body).map_err(|error| format!("invalid request: {error}"))?;
-        let response = self
-            .handle_request(request)
-            .await
-            .map_err(NodeErrorResponse::from);
-        serde_json::to_vec(&response)
-            .map(Bytes::from)
-            .map_err(|error| error.to_string())
+        let encoded = if let NodeRequest::Work(NodeRuntimeRequest::Queue(call)) = request {
+            // These are frequent and large, so they are encoded without a JSON value in between.
+            let response = super::queues::call_local(&self.context, call).await;
+            serde_json::to_vec(&Ok::<_, NodeErrorResponse>(response))
+        } else {
+            let response = self.handle_request(request).await;
+            serde_json::to_vec(&response.map_err(NodeErrorResponse::from))
+        };
+        encoded.map(Bytes::from).map_err(|error| error.to_string())
     }
 }
 

@@ -2,8 +2,9 @@
 //! orphaned backlogs.
 
 mod directory;
+mod idle_polls;
 
-use std::{sync::Arc, time::Duration};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_api::{
@@ -11,19 +12,23 @@ use hermod_api::{
     platform::SinkControlCommand,
 };
 use hermod_engine::{
-    WorkflowRunState,
+    EngineMetrics, WorkflowRunState,
     internal::{QueueError, QueueRequest, QueueResponse, ReceiptError, ReceiveOptions},
 };
+use hermod_storage::internal::AuditKind;
 use tokio::{
     sync::{Mutex, Semaphore, watch},
-    time::Instant,
+    time::{Instant, sleep, sleep_until},
 };
 
-use self::directory::{QueueDirectory, QueueHolder};
+use self::{
+    directory::{QueueDirectory, QueueHolder},
+    idle_polls::IdlePolls,
+};
 use crate::{
     cluster::{
         peers,
-        rpc::{NodeQueueRequest, NodeRuntimeRequest, call_peer},
+        rpc::{NodeQueueRequest, NodeRuntimeRequest, call_peer, call_peer_directly},
     },
     context::PlatformContext,
     documents::paths::WorkflowEndpoint,
@@ -31,11 +36,14 @@ use crate::{
 
 const DIRECTORY_TTL: Duration = Duration::from_secs(1);
 
+/// Requests with an unknown secret make a node read the store at most this often.
+const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
+
 /// A poll asks again after this long, and so finds a new owner or an orphaned backlog.
 const POLL_SLICE: Duration = Duration::from_secs(2);
 
-/// How often a poll asks if several buffers have messages of its queue.
-const ORPHAN_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How often a poll asks if it cannot wait where the messages are.
+const SHORT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The most polls that wait on other nodes (I9). A connection between two nodes allows a thousand calls.
 const FORWARDED_POLLS_MAX: usize = 500;
@@ -47,7 +55,10 @@ pub(crate) struct QueueRouter {
     /// The latest one, with the time at which its reading began.
     directory: watch::Sender<Option<(Instant, Arc<QueueDirectory>)>>,
     reading: Mutex<()>,
+    /// When the secrets were last brought up to date, and whether that succeeded.
+    recheck: Mutex<Option<(Instant, Result<QueueSecrets, QueueError>)>>,
     forwarded_polls: Semaphore,
+    idle_polls: IdlePolls,
 }
 
 impl QueueRouter {
@@ -56,7 +67,9 @@ impl QueueRouter {
             context,
             directory: watch::Sender::default(),
             reading: Mutex::default(),
+            recheck: Mutex::default(),
             forwarded_polls: Semaphore::new(FORWARDED_POLLS_MAX),
+            idle_polls: IdlePolls::default(),
         }
     }
 
@@ -97,11 +110,9 @@ impl QueueRouter {
             .workflow(&endpoint)
             .ok_or(QueueError::Stopped)?;
 
-        let node = match context
-            .engine
-            .workflow(&workflow)
-            .filter(|running| running.state() == WorkflowRunState::Running)
-        {
+        let node = match context.engine.workflow(&workflow).filter(|running| {
+            running.state() == WorkflowRunState::Running || running.is_lingering()
+        }) {
             Some(_) => Some(context.owner.node),
             None => context
                 .lease(&workflow)
@@ -139,14 +150,10 @@ impl QueueRouter {
             return call_local(context, call).await;
         }
 
-        let _permit = matches!(call.request, QueueRequest::Receive(_))
-            .then(|| self.forwarded_polls.try_acquire())
-            .transpose()
-            .map_err(|_| QueueError::TooManyPolls)?;
         let peer = peers::find(context, holder.node)
             .await
             .ok_or(QueueError::Unavailable)?;
-        call_peer(context, &peer, NodeRuntimeRequest::Queue(call))
+        call_peer_directly(context, &peer, NodeRuntimeRequest::Queue(call))
             .await
             .unwrap_or_else(|error| {
                 tracing::debug!(%error, queue, "cannot reach the owner of a queue");
@@ -154,50 +161,76 @@ impl QueueRouter {
             })
     }
 
-    async fn receive(
+    async fn receive(&self, queue: &str, options: ReceiveOptions) -> QueueResult {
+        let holders = self.holders(queue).await?;
+        if let [owner] = &holders[..]
+            && owner.node == self.context.owner.node
+        {
+            return self.wait_at(owner, queue, options).await;
+        }
+
+        let deadline = Instant::now() + options.wait;
+        let outcome = self.ask_each(&holders, queue, options).await;
+        if options.wait.is_zero() || !is_empty(&outcome) {
+            return outcome;
+        }
+
+        // I13: one poll waits at the owner for all of this node's idle workers of the queue.
+        let Some(_turn) = self.idle_polls.wait_for_turn(queue, deadline).await? else {
+            return outcome;
+        };
+        let wait = deadline.saturating_duration_since(Instant::now());
+        let holders = self.holders(queue).await?;
+        if let [owner] = &holders[..]
+            && let Ok(_permit) = self.forwarded_polls.try_acquire()
+        {
+            return self
+                .wait_at(owner, queue, ReceiveOptions { wait, ..options })
+                .await;
+        }
+
+        let outcome = self.ask_each(&holders, queue, options).await;
+        if is_empty(&outcome) {
+            sleep(wait.min(SHORT_POLL_INTERVAL)).await;
+        }
+        outcome
+    }
+
+    async fn wait_at(
+        &self,
+        owner: &QueueHolder,
+        queue: &str,
+        mut options: ReceiveOptions,
+    ) -> QueueResult {
+        options.wait = options.wait.min(POLL_SLICE);
+        self.call_holder(owner, queue, QueueRequest::Receive(options))
+            .await
+    }
+
+    /// Returns the messages of the first buffer that has any, without waiting.
+    async fn ask_each(
         &self,
         holders: &[QueueHolder],
         queue: &str,
         mut options: ReceiveOptions,
     ) -> QueueResult {
-        if let [owner] = holders {
-            options.wait = options.wait.min(POLL_SLICE);
-            return self
-                .call_holder(owner, queue, QueueRequest::Receive(options))
-                .await;
-        }
-
-        let pause = std::mem::take(&mut options.wait).min(ORPHAN_POLL_INTERVAL);
-
+        options.wait = Duration::ZERO;
         let mut outcome = Err(QueueError::Unavailable);
         for holder in holders {
             let result = self
                 .call_holder(holder, queue, QueueRequest::Receive(options))
                 .await;
-            if matches!(&result, Ok(QueueResponse::Receive(messages)) if !messages.is_empty()) {
+            if result.is_ok() && !is_empty(&result) {
                 return result;
             }
             outcome = outcome.or(result);
         }
-
-        tokio::time::sleep(pause).await;
         outcome
     }
-}
 
-#[async_trait]
-impl QueueService for QueueRouter {
-    async fn secrets(&self) -> QueueSecrets {
-        self.directory(DIRECTORY_TTL).await.secrets.clone()
-    }
-
-    async fn latest_secrets(&self) -> Result<QueueSecrets, QueueError> {
-        if !self
-            .context
-            .paths
-            .is_caught_up(self.context.registry())
-            .await
-        {
+    async fn read_secrets(&self) -> Result<QueueSecrets, QueueError> {
+        let context = &self.context;
+        if !context.paths.is_caught_up(context.registry()).await {
             return Err(QueueError::Unavailable);
         }
 
@@ -207,18 +240,76 @@ impl QueueService for QueueRouter {
             .then(|| directory.secrets.clone())
             .ok_or(QueueError::Unavailable)
     }
+}
 
-    async fn call(&self, queue: &str, request: QueueRequest) -> QueueResult {
-        let holders = self.holders(queue).await?;
-        if let QueueRequest::Receive(options) = request {
-            return self.receive(&holders, queue, options).await;
+fn is_empty(result: &QueueResult) -> bool {
+    matches!(result, Ok(QueueResponse::Receive(messages)) if messages.is_empty())
+}
+
+#[async_trait]
+impl QueueService for QueueRouter {
+    async fn secrets(&self) -> QueueSecrets {
+        self.directory(DIRECTORY_TTL).await.secrets.clone()
+    }
+
+    async fn latest_secrets(&self) -> Result<QueueSecrets, QueueError> {
+        let asked_at = Instant::now();
+        let mut recheck = self.recheck.lock().await;
+        if let Some((read_at, secrets)) = &*recheck {
+            if asked_at <= *read_at {
+                return secrets.clone();
+            }
+            sleep_until(*read_at + RECHECK_INTERVAL).await;
         }
 
+        let read_at = Instant::now();
+        let secrets = self.read_secrets().await;
+        *recheck = Some((read_at, secrets.clone()));
+        secrets
+    }
+
+    async fn audit_purge(&self, queue: &str, client: IpAddr) -> Result<(), QueueError> {
+        let context = &self.context;
+        self.latest_secrets().await?;
+        let directory = self.directory(DIRECTORY_TTL).await;
+        let sink = directory
+            .purgeable
+            .get(queue)
+            .ok_or(QueueError::PurgeNotAllowed)?;
+        let endpoint = WorkflowEndpoint::Queue(queue.to_owned());
+        let workflow = context
+            .paths
+            .workflow(&endpoint)
+            .ok_or(QueueError::Stopped)?;
+
+        let mut audit = AuditKind::SinkSkip
+            .of_node()
+            .with("sink", sink.as_str())
+            .with("purged_queue", queue);
+        audit.address = client.to_string();
+        let recorded = context
+            .registry()
+            .record(audit.draft_of("workflow", &workflow))
+            .await;
+        recorded.map(drop).map_err(|_| QueueError::Unavailable)
+    }
+
+    fn metrics(&self) -> &EngineMetrics {
+        self.context.engine.metrics()
+    }
+
+    async fn call(&self, queue: &str, request: QueueRequest) -> QueueResult {
+        if let QueueRequest::Receive(options) = request {
+            return self.receive(queue, options).await;
+        }
+
+        let holders = self.holders(queue).await?;
         let mut merged = None;
         let mut is_complete = true;
         for holder in &holders {
             match self.call_holder(holder, queue, request.clone()).await {
                 Ok(response) => merged = Some(merge(merged, response)),
+                Err(error) if matches!(request, QueueRequest::Purge) => return Err(error),
                 Err(_) => is_complete = false,
             }
         }

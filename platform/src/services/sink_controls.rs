@@ -115,7 +115,7 @@ pub(crate) async fn apply_command(
     command: &SinkControlCommand,
 ) -> Result<(), PlatformError> {
     let running = context.engine.workflow(workflow);
-    let running = running.filter(super::taps::is_running);
+    let running = running.filter(|it| super::taps::is_running(it) || it.is_lingering());
     let running = running.ok_or_else(|| {
         PlatformError::new(PlatformErrorKind::Conflict, "the workflow is not running")
     })?;

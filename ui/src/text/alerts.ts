@@ -55,6 +55,7 @@ export const alertsText = {
       orphaned_backlog: "Backlog left on another node",
       table_diverged: "Table diverged",
       target_loss: "Target lost messages",
+      queue_dropping: "Queue drops messages",
       clock_skew: "Clock skew between nodes",
       replica_conflict: "Replica conflict",
       slow_disk: "Slow disk",

@@ -1,8 +1,9 @@
 //! Reads the actions of SQS and their parameters.
 
-use std::{collections::HashSet, ops::RangeInclusive, time::Duration};
+use std::{collections::HashSet, num::NonZeroU64, ops::RangeInclusive, time::Duration};
 
-use hermod_engine::internal::{QueueRequest, ReceiptUpdate, ReceiveOptions, VISIBILITY_MAX};
+use hermod_engine::internal::{ReceiptUpdate, ReceiveOptions, VISIBILITY_MAX};
+use hermod_sdk::fingerprint;
 use hyper::HeaderMap;
 use serde::Deserialize;
 
@@ -11,6 +12,7 @@ use super::error::SqsError;
 /// The most messages in a response, and entries in a batch (I9). SQS itself allows ten.
 const BATCH_MAX: usize = 500;
 
+const PAGE_MAX: u64 = 1_000;
 const WAIT_SECONDS_MAX: u64 = 20;
 const ENTRY_ID_BYTES_MAX: usize = 80;
 
@@ -23,6 +25,8 @@ pub(super) enum SqsAction {
     ChangeVisibilityBatch,
     GetUrl,
     GetAttributes,
+    List,
+    Purge,
 }
 
 impl SqsAction {
@@ -41,13 +45,11 @@ impl SqsAction {
                 "ChangeMessageVisibilityBatch" => Self::ChangeVisibilityBatch,
                 "GetQueueUrl" => Self::GetUrl,
                 "GetQueueAttributes" => Self::GetAttributes,
+                "ListQueues" => Self::List,
+                "PurgeQueue" => Self::Purge,
                 _ => return None,
             },
         )
-    }
-
-    pub(super) fn is_batch(self) -> bool {
-        matches!(self, Self::DeleteBatch | Self::ChangeVisibilityBatch)
     }
 }
 
@@ -60,7 +62,11 @@ pub(super) struct SqsInput {
     max_number_of_messages: Option<i64>,
     visibility_timeout: Option<i64>,
     wait_time_seconds: Option<i64>,
+    receive_request_attempt_id: Option<String>,
     receipt_handle: Option<String>,
+    queue_name_prefix: Option<String>,
+    max_results: Option<i64>,
+    next_token: Option<String>,
     pub(super) entries: Vec<SqsBatchEntry>,
     pub(super) attribute_names: Vec<String>,
     pub(super) message_system_attribute_names: Vec<String>,
@@ -71,7 +77,7 @@ pub(super) struct SqsInput {
 #[serde(rename_all = "PascalCase")]
 pub(super) struct SqsBatchEntry {
     pub(super) id: String,
-    receipt_handle: String,
+    receipt_handle: Option<String>,
     visibility_timeout: Option<i64>,
 }
 
@@ -97,43 +103,58 @@ impl SqsInput {
             .ok_or(SqsError::MissingParameter("QueueUrl"))
     }
 
-    /// Returns `None` if the action does not concern the queue's messages.
-    pub(super) fn request(&self, action: SqsAction) -> Result<Option<QueueRequest>, SqsError> {
-        Ok(Some(match action {
-            SqsAction::GetUrl => return Ok(None),
-            SqsAction::GetAttributes => QueueRequest::Describe,
-            SqsAction::Receive => QueueRequest::Receive(ReceiveOptions {
-                messages: within(
-                    "MaxNumberOfMessages",
-                    self.max_number_of_messages.unwrap_or(1),
-                    1..=BATCH_MAX as u64,
-                )? as usize,
-                visibility: self.visibility_timeout.map(visibility).transpose()?,
-                wait: Duration::from_secs(within(
-                    "WaitTimeSeconds",
-                    self.wait_time_seconds.unwrap_or(0),
-                    0..=WAIT_SECONDS_MAX,
-                )?),
-            }),
-            SqsAction::Delete | SqsAction::ChangeVisibility => {
-                let receipt = self
-                    .receipt_handle
-                    .as_deref()
-                    .ok_or(SqsError::MissingParameter("ReceiptHandle"))?;
-                QueueRequest::Update(vec![update(action, receipt, self.visibility_timeout)?])
-            }
-            SqsAction::DeleteBatch | SqsAction::ChangeVisibilityBatch => {
-                self.check_entries()?;
-                QueueRequest::Update(
-                    self.entries
-                        .iter()
-                        .map(|entry| {
-                            update(action, &entry.receipt_handle, entry.visibility_timeout)
-                        })
-                        .collect::<Result<_, _>>()?,
+    pub(super) fn receive_options(&self) -> Result<ReceiveOptions, SqsError> {
+        let messages = self.max_number_of_messages.unwrap_or(1);
+        let wait = self.wait_time_seconds.unwrap_or(0);
+        // Without an ID from the client, this node still needs one, because it may repeat the receive.
+        let attempt = match self.receive_request_attempt_id.as_deref() {
+            None | Some("") => rand::random(),
+            Some(id) => fingerprint(id.as_bytes()),
+        };
+
+        Ok(ReceiveOptions {
+            messages: within("MaxNumberOfMessages", messages, 1..=BATCH_MAX as u64)? as usize,
+            visibility: self.visibility_timeout.map(visibility).transpose()?,
+            wait: Duration::from_secs(within("WaitTimeSeconds", wait, 0..=WAIT_SECONDS_MAX)?),
+            attempt: NonZeroU64::new(attempt),
+        })
+    }
+
+    pub(super) fn update(&self, action: SqsAction) -> Result<ReceiptUpdate, SqsError> {
+        update(
+            action,
+            self.receipt_handle.as_deref(),
+            self.visibility_timeout,
+        )
+    }
+
+    /// Returns what each entry of a batch asks for, or what is wrong with it.
+    pub(super) fn updates(
+        &self,
+        action: SqsAction,
+    ) -> Result<Vec<Result<ReceiptUpdate, SqsError>>, SqsError> {
+        self.check_entries()?;
+        Ok((self.entries.iter())
+            .map(|entry| {
+                update(
+                    action,
+                    entry.receipt_handle.as_deref(),
+                    entry.visibility_timeout,
                 )
-            }
-        }))
+            })
+            .collect())
+    }
+
+    /// Keeps those of some sorted names that `ListQueues` asks for. Returns the token for the rest.
+    pub(super) fn select_page(&self, names: &mut Vec<String>) -> Result<Option<String>, SqsError> {
+        let prefix = self.queue_name_prefix.as_deref().unwrap_or_default();
+        names.retain(|name| name.starts_with(prefix) && Some(name) >= self.next_token.as_ref());
+
+        let Some(count) = self.max_results else {
+            return Ok(None);
+        };
+        let count = within("MaxResults", count, 1..=PAGE_MAX)? as usize;
+        Ok(names.drain(count.min(names.len())..).next())
     }
 
     fn check_entries(&self) -> Result<(), SqsError> {
@@ -163,11 +184,13 @@ impl SqsInput {
 
 fn update(
     action: SqsAction,
-    receipt: &str,
+    receipt: Option<&str>,
     seconds: Option<i64>,
 ) -> Result<ReceiptUpdate, SqsError> {
     Ok(ReceiptUpdate {
-        receipt: receipt.to_owned(),
+        receipt: receipt
+            .ok_or(SqsError::MissingParameter("ReceiptHandle"))?
+            .to_owned(),
         visibility: match action {
             SqsAction::Delete | SqsAction::DeleteBatch => None,
             _ => Some(visibility(

@@ -92,8 +92,12 @@ impl SqsCredentials {
         })
     }
 
-    /// Returns whether the request was made with this secret.
-    pub(super) fn prove(&self, secret: &str) -> bool {
+    /// Returns whether the request was made with one of these secrets.
+    pub(super) fn prove_any(&self, secrets: &[String]) -> bool {
+        secrets.iter().any(|secret| self.prove(secret))
+    }
+
+    fn prove(&self, secret: &str) -> bool {
         match self {
             _ if secret.is_empty() => false,
             Self::Bearer(token) => constant_time_eq(token, secret),

@@ -3,7 +3,7 @@
 use hermod_engine::internal::{QueueError, ReceiptError};
 use hyper::StatusCode;
 
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub(super) enum SqsError {
     #[error(
         "sign the request with SigV4 and the queue's secret, or send the secret as a bearer token"
@@ -16,7 +16,7 @@ pub(super) enum SqsError {
     #[error("no queue has this name and this secret")]
     QueueDoesNotExist,
     #[error(
-        "Hermod supports ReceiveMessage, DeleteMessage, ChangeMessageVisibility, their batch forms, GetQueueUrl and GetQueueAttributes, in the JSON protocol"
+        "Hermod supports ReceiveMessage, DeleteMessage, ChangeMessageVisibility, their batch forms, GetQueueUrl, GetQueueAttributes, ListQueues and PurgeQueue, in the JSON protocol"
     )]
     UnsupportedOperation,
     #[error("the request must contain `{0}`")]
@@ -47,6 +47,18 @@ pub(super) struct SqsErrorCode {
 }
 
 impl SqsError {
+    /// Returns whether the caller is not allowed to do what it asked for.
+    pub(super) fn is_refusal(&self) -> bool {
+        matches!(
+            self,
+            Self::InvalidSecurity
+                | Self::SignatureDoesNotMatch
+                | Self::RequestExpired
+                | Self::QueueDoesNotExist
+                | Self::Queue(QueueError::PurgeNotAllowed)
+        )
+    }
+
     pub(super) fn code(&self) -> SqsErrorCode {
         let plain = |status: StatusCode, name: &'static str| SqsErrorCode {
             status,
@@ -82,6 +94,10 @@ impl SqsError {
             Self::Queue(QueueError::TooManyPolls) => {
                 plain(StatusCode::FORBIDDEN, "RequestThrottled")
             }
+            Self::Queue(QueueError::PurgeNotAllowed) => SqsErrorCode {
+                name: "AccessDeniedException",
+                ..plain(StatusCode::FORBIDDEN, "AccessDenied")
+            },
             Self::Queue(_) => plain(StatusCode::SERVICE_UNAVAILABLE, "ServiceUnavailable"),
         }
     }

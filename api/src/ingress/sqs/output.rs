@@ -2,16 +2,14 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use hermod_engine::{
-    QueueDepth,
-    internal::{ReceiptError, ReceivedMessage},
-};
+use hermod_engine::{QueueDepth, internal::ReceivedMessage};
 use md5::{Digest, Md5};
 use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
-use serde_json::{Map, Value, json};
+use serde::Serialize;
+use serde_json::json;
 use sha2::Sha256;
 
-use super::{action::SqsInput, error::SqsError};
+use super::{ACCOUNT, action::SqsInput, error::SqsError};
 use crate::access::hex_encode;
 
 const GROUP_ID_BYTES_MAX: usize = 128;
@@ -37,79 +35,161 @@ const ABSENT_ATTRIBUTES: [&str; 13] = [
     "SqsManagedSseEnabled",
 ];
 
-pub(super) fn messages(messages: &[ReceivedMessage], input: &SqsInput) -> Value {
-    let mut output = json!({});
-    if !messages.is_empty() {
-        output["Messages"] = messages.iter().map(|one| message(one, input)).collect();
-    }
-    output
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct ReceiveOutput<'a> {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    messages: Vec<SqsMessage<'a>>,
 }
 
-fn message(message: &ReceivedMessage, input: &SqsInput) -> Value {
-    let mut output = json!({
-        "MessageId": message.queue_id,
-        "ReceiptHandle": message.receipt,
-        "Body": &*message.body,
-        "MD5OfBody": hex_encode(&Md5::digest(message.body.as_bytes())),
-    });
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct SqsMessage<'a> {
+    message_id: &'a str,
+    receipt_handle: &'a str,
+    body: &'a str,
+    #[serde(rename = "MD5OfBody")]
+    body_digest: String,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    attributes: BTreeMap<&'static str, String>,
+    #[serde(
+        rename = "MD5OfMessageAttributes",
+        skip_serializing_if = "Option::is_none"
+    )]
+    attribute_digest: Option<String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    message_attributes: BTreeMap<&'a str, TextAttribute<'a>>,
+}
 
-    let system: Map<String, Value> = [
-        (
-            "ApproximateFirstReceiveTimestamp",
-            message.first_received_ms.to_string(),
-        ),
-        ("ApproximateReceiveCount", message.receives.to_string()),
-        ("MessageDeduplicationId", message.queue_id.clone()),
-        (
-            "MessageGroupId",
-            group_id(message.key.as_deref().unwrap_or_default()),
-        ),
-        ("SentTimestamp", message.ingest_ms.to_string()),
-        ("SequenceNumber", message.seq.to_string()),
-    ]
-    .into_iter()
-    .filter(|(name, _)| {
-        selects(&input.attribute_names, name)
-            || selects(&input.message_system_attribute_names, name)
-    })
-    .map(|(name, value)| (name.to_owned(), value.into()))
-    .collect();
-    if !system.is_empty() {
-        output["Attributes"] = system.into();
-    }
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct TextAttribute<'a> {
+    data_type: &'static str,
+    string_value: &'a str,
+}
 
-    let own: BTreeMap<&str, &str> = message
-        .attributes
+#[derive(Default, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct BatchOutput<'a> {
+    successful: Vec<SuccessfulEntry<'a>>,
+    failed: Vec<FailedEntry<'a>>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct SuccessfulEntry<'a> {
+    id: &'a str,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct FailedEntry<'a> {
+    id: &'a str,
+    sender_fault: bool,
+    code: String,
+    message: String,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct ListOutput {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    queue_urls: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_token: Option<String>,
+}
+
+type SystemAttribute = (&'static str, fn(&ReceivedMessage) -> String);
+
+const SYSTEM_ATTRIBUTES: [SystemAttribute; 6] = [
+    ("ApproximateFirstReceiveTimestamp", |it| {
+        it.first_received_ms.to_string()
+    }),
+    ("ApproximateReceiveCount", |it| it.receives.to_string()),
+    ("MessageDeduplicationId", |it| it.queue_id.clone()),
+    ("MessageGroupId", |it| {
+        group_id(it.key.as_deref().unwrap_or_default())
+    }),
+    ("SentTimestamp", |it| it.ingest_ms.to_string()),
+    ("SequenceNumber", |it| it.seq.to_string()),
+];
+
+pub(super) fn encode(output: &impl Serialize) -> Vec<u8> {
+    encode_with_capacity(output, 256)
+}
+
+fn encode_with_capacity(output: &impl Serialize, bytes: usize) -> Vec<u8> {
+    let mut body = Vec::with_capacity(bytes);
+    serde_json::to_writer(&mut body, output).expect("all keys are text");
+    body
+}
+
+pub(super) fn messages(messages: &[ReceivedMessage], input: &SqsInput) -> Vec<u8> {
+    let bytes: usize = messages
         .iter()
-        .map(|(name, value)| (&**name, &**value))
-        .filter(|(name, _)| selects(&input.message_attribute_names, name))
-        .collect();
-    if !own.is_empty() {
-        output["MD5OfMessageAttributes"] = attribute_digest(&own).into();
-        output["MessageAttributes"] = own
-            .into_iter()
-            .map(|(name, value)| (name, json!({"DataType": "String", "StringValue": value})))
-            .collect();
-    }
-    output
+        .map(|one| one.body.len() * 5 / 4 + 512)
+        .sum();
+    let messages = messages.iter().map(|one| message(one, input)).collect();
+    encode_with_capacity(&ReceiveOutput { messages }, bytes)
 }
 
-pub(super) fn batch(results: &[Result<(), ReceiptError>], input: &SqsInput) -> Value {
-    let mut successful = Vec::new();
-    let mut failed = Vec::new();
+fn message<'a>(message: &'a ReceivedMessage, input: &SqsInput) -> SqsMessage<'a> {
+    let attributes = SYSTEM_ATTRIBUTES
+        .into_iter()
+        .filter(|(name, _)| {
+            selects(&input.attribute_names, name)
+                || selects(&input.message_system_attribute_names, name)
+        })
+        .map(|(name, value_of)| (name, value_of(message)));
+    let own: BTreeMap<&str, TextAttribute<'_>> = (message.attributes.iter())
+        .filter(|(name, _)| selects(&input.message_attribute_names, name))
+        .map(|(name, value)| {
+            (
+                &**name,
+                TextAttribute {
+                    data_type: "String",
+                    string_value: value,
+                },
+            )
+        })
+        .collect();
+
+    SqsMessage {
+        message_id: &message.queue_id,
+        receipt_handle: &message.receipt,
+        body: &message.body,
+        body_digest: hex_encode(&Md5::digest(message.body.as_bytes())),
+        attributes: attributes.collect(),
+        attribute_digest: (!own.is_empty()).then(|| attribute_digest(&own)),
+        message_attributes: own,
+    }
+}
+
+pub(super) fn batch(
+    results: impl Iterator<Item = Result<(), SqsError>>,
+    input: &SqsInput,
+) -> Vec<u8> {
+    let mut output = BatchOutput::default();
     for (entry, result) in input.entries.iter().zip(results) {
-        match result.map_err(SqsError::from) {
-            Ok(()) => successful.push(json!({"Id": entry.id})),
-            Err(error) => failed.push(json!({
-                "Id": entry.id,
-                "SenderFault": true,
-                "Code": error.code().query_name,
-                "Message": error.to_string(),
-            })),
+        let id = &entry.id;
+        match result {
+            Ok(()) => output.successful.push(SuccessfulEntry { id }),
+            Err(error) => output.failed.push(FailedEntry {
+                id,
+                sender_fault: true,
+                code: error.code().query_name,
+                message: error.to_string(),
+            }),
         }
     }
+    encode(&output)
+}
 
-    json!({"Successful": successful, "Failed": failed})
+pub(super) fn queues(queue_urls: Vec<String>, next_token: Option<String>) -> Vec<u8> {
+    encode(&ListOutput {
+        queue_urls,
+        next_token,
+    })
 }
 
 pub(super) fn attributes(
@@ -117,7 +197,7 @@ pub(super) fn attributes(
     depth: QueueDepth,
     visibility: Duration,
     input: &SqsInput,
-) -> Result<Value, SqsError> {
+) -> Result<Vec<u8>, SqsError> {
     let mut attributes = BTreeMap::from([
         ("ApproximateNumberOfMessages", depth.waiting.to_string()),
         ("ApproximateNumberOfMessagesDelayed", "0".to_owned()),
@@ -127,10 +207,7 @@ pub(super) fn attributes(
         ),
         ("DelaySeconds", "0".to_owned()),
         ("FifoQueue", "true".to_owned()),
-        (
-            "QueueArn",
-            format!("arn:aws:sqs:hermod:000000000000:{queue}"),
-        ),
+        ("QueueArn", format!("arn:aws:sqs:hermod:{ACCOUNT}:{queue}")),
         ("ReceiveMessageWaitTimeSeconds", "0".to_owned()),
         ("VisibilityTimeout", visibility.as_secs().to_string()),
     ]);
@@ -143,7 +220,7 @@ pub(super) fn attributes(
     }
 
     attributes.retain(|name, _| selects(&input.attribute_names, name));
-    Ok(json!({"Attributes": attributes}))
+    Ok(encode(&json!({"Attributes": attributes})))
 }
 
 fn selects(patterns: &[String], name: &str) -> bool {
@@ -166,7 +243,7 @@ fn group_id(key: &[u8]) -> String {
     }
 }
 
-fn attribute_digest(attributes: &BTreeMap<&str, &str>) -> String {
+fn attribute_digest(attributes: &BTreeMap<&str, TextAttribute<'_>>) -> String {
     const STRING_VALUE: u8 = 1;
     let add_text = |digest: &mut Md5, text: &str| {
         digest.update((text.len() as u32).to_be_bytes());
@@ -176,9 +253,9 @@ fn attribute_digest(attributes: &BTreeMap<&str, &str>) -> String {
     let mut digest = Md5::new();
     for (name, value) in attributes {
         add_text(&mut digest, name);
-        add_text(&mut digest, "String");
+        add_text(&mut digest, value.data_type);
         digest.update([STRING_VALUE]);
-        add_text(&mut digest, value);
+        add_text(&mut digest, value.string_value);
     }
     hex_encode(&digest.finalize())
 }

@@ -45,7 +45,10 @@ pub(super) fn describe_changes(
 
     let mut lines = Vec::new();
     let workflow = BundleRef::from(bundle).workflow();
-    let acknowledges_earlier = is_replicated
+    let has_queue = BundleRef::from(bundle)
+        .sinks()
+        .any(|sink| sink.kind() == "queue");
+    let acknowledges_earlier = (is_replicated || has_queue)
         && !edition.replicates_every_source()
         && context
             .platform
@@ -53,11 +56,15 @@ pub(super) fn describe_changes(
             .plan(bundle)
             .is_some_and(|plan| plan.source.rereadable);
     if acknowledges_earlier && workflow.acknowledge().is_none() {
-        lines.push(
-            "`edition: 3` would acknowledge the source once the cluster buffer \
+        let buffer = if is_replicated {
+            "cluster buffer"
+        } else {
+            "buffer"
+        };
+        lines.push(format!(
+            "`edition: 3` would acknowledge the source once the {buffer} \
              has a message, not once the sinks have it; `acknowledge: delivered` keeps that"
-                .to_owned(),
-        );
+        ));
     }
     for (list, direction) in CONNECTION_LISTS {
         for connector in bundle[list].as_array().into_iter().flatten() {

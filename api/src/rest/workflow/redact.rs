@@ -303,6 +303,7 @@ fn alert_summary(
             | AlertKind::ReplicaConflict
             | AlertKind::OrphanedBacklog
             | AlertKind::TargetLoss
+            | AlertKind::QueueDropping
             | AlertKind::TableDiverged,
         ) => return None,
         Some(AlertKind::WorkflowFailed) => format!("workflow `{workflow}` has failed: {summary}"),

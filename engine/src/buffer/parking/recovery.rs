@@ -7,23 +7,36 @@ use hermod_wal::{Batch, LogStreamInfo, Seq, StreamId};
 
 use super::{ParkedQueue, ParkedReadError, ParkedStream, ParkingLot};
 use crate::{
-    buffer::{FileBuffer, progress::ParkedUpdate},
+    buffer::{
+        FileBuffer,
+        attempts::{AttemptsReadError, StoredAttempts},
+        progress::ParkedUpdate,
+    },
     plan::ExecutionPlan,
     primitives::{clock, limits::EngineLimits},
     storage::{
         epoch, keys,
         parked::{self, ParkedRecord},
-        settled::SettledRanges,
+        settled::{SettledChange, SettledRanges},
     },
 };
 
-/// What the last checkpoint has besides the cursors. Both lists are by sink.
+/// What the last checkpoint has besides the cursors. The public lists are by sink.
 #[derive(Default)]
 pub(crate) struct RecoveredProgress {
     pub(crate) settled: Vec<SettledRanges>,
     pub(crate) lots: Vec<ParkingLot>,
+    pub(crate) attempts: Vec<StoredAttempts>,
     rewinds: Vec<(StreamId, Seq)>,
     removals: Vec<StreamId>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RecoveryError {
+    #[error(transparent)]
+    Parked(#[from] ParkedReadError),
+    #[error(transparent)]
+    Attempts(#[from] AttemptsReadError),
 }
 
 impl RecoveredProgress {
@@ -36,7 +49,7 @@ impl RecoveredProgress {
         cursors: &[u64],
         only_replays: bool,
         backlog_update: u64,
-    ) -> Result<Self, ParkedReadError> {
+    ) -> Result<Self, RecoveryError> {
         let log = buffer.log();
         let mut recovered = Self::default();
         let mut streams = parked::streams(log, buffer.name());
@@ -56,10 +69,15 @@ impl RecoveredProgress {
                     )
                 })
                 .unwrap_or_default();
+            let mut attempts = match sink.factory.queue() {
+                Some(_) => StoredAttempts::read(buffer, scope, &sink.id, &backlog, &mut settled)?,
+                None => StoredAttempts::default(),
+            };
             let oldest = parked::oldest(log, scope, &sink.id);
-            if oldest.is_some() {
+            if let Some(seq) = oldest.and_then(|_| settled.first_partial()) {
                 // A range that is taken back later would have a parked record read again.
-                settled = settled.certain();
+                settled.apply(SettledChange::Forget(seq));
+                attempts.forget_settled(seq);
             }
 
             let mut lot = ParkingLot {
@@ -81,8 +99,14 @@ impl RecoveredProgress {
             }
             recovered.settled.push(settled);
             recovered.lots.push(lot);
+            recovered.attempts.push(attempts);
         }
 
+        let journals = keys::queue_journals(buffer.name());
+        streams.extend(log.streams().into_iter().filter(|info| {
+            info.name.starts_with(&journals)
+                && !recovered.attempts.iter().any(|it| it.is_in(info.id))
+        }));
         recovered
             .removals
             .extend(streams.iter().map(|info| info.id));
@@ -96,6 +120,9 @@ impl RecoveredProgress {
         }
         for stream in &self.removals {
             batch.remove(*stream);
+        }
+        for attempts in &self.attempts {
+            attempts.record(batch);
         }
     }
 

@@ -52,7 +52,7 @@ impl ParkedStream {
         }
     }
 
-    pub(super) fn positions(&self) -> Range<u64> {
+    pub(crate) fn positions(&self) -> Range<u64> {
         self.log
             .bounds(self.id)
             .map_or(0..0, |bounds| bounds.first.0..bounds.next.0)

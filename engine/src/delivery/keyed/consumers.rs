@@ -1,40 +1,39 @@
 //! Delivery per key to consumers that pull.
 //!
-//! [`receiving`] hides a key's first record for a while, and [`settling`] ends that attempt. Both are
-//! answered after a checkpoint, which stores the attempts together with the cursor (I1).
+//! [`receiving`] hides a key's first records for a while, and [`settling`] ends those [`attempts`]. Both
+//! are answered once the [`journal`] has them (I1).
+//!
+//! The scheduler keeps the records that consumers hold, mostly without their messages. They do not
+//! count toward its look-ahead. After a restart, each attempt waits until its record is read again.
 
+mod attempts;
+mod edits;
+mod journal;
 mod receipt;
 mod receiving;
 mod settling;
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    mem,
-    time::Duration,
-};
+use std::{collections::VecDeque, mem, time::Duration};
 
-use hermod_sdk::internal::QueueSettings;
+use hermod_sdk::internal::{MemoryBudget, QueueSettings};
 use tokio::{
     sync::mpsc,
-    task::{JoinError, JoinSet},
     time::{Instant, sleep_until},
 };
 
-use self::{receipt::ReceiptIssuer, receiving::WaitingPoll};
+use self::{
+    attempts::AttemptTable, journal::QueueJournal, receipt::ReceiptIssuer, receiving::WaitingPoll,
+};
 use super::{KeyedDelivery, feed::FeedRequests, is_stop, queues::QueueBlockage, record::KEYLESS};
 use crate::{
+    buffer::WorkflowBuffer,
     delivery::{
         flow::KeyedFlow,
-        queue_calls::{
-            QueueCall, QueueReply, QueueRequest, QueueResponse, ReceivedMessage, VISIBILITY_MAX,
-        },
+        queue_calls::{QueueCall, QueueRequest, QueueResponse},
     },
     observe::flow::QueueDepth,
-    primitives::{clock, stop::StopReason},
-    storage::{
-        receipts::{self, RECEIVED_MAX, ReceiveState},
-        settled::RecordId,
-    },
+    primitives::stop::StopReason,
+    storage::receipts::RECEIVED_MAX,
 };
 
 /// How many calls are handled in one turn. Further callers wait.
@@ -43,85 +42,44 @@ const CALLS_MAX: usize = 256;
 /// A workflow that is stopping waits this long for the next delete.
 const STOP_PATIENCE: Duration = Duration::from_millis(500);
 
+/// How long a job may keep deleted messages in the buffer before its key is parked.
+const JOB_PATIENCE: Duration = Duration::from_mins(1);
+
 pub(super) struct ConsumerQueue {
     keyed: KeyedDelivery,
     settings: QueueSettings,
     issuer: ReceiptIssuer,
-    attempts: BTreeMap<RecordId, ConsumerAttempt>,
-    attempts_max: usize,
+    attempts: AttemptTable,
+    journal: QueueJournal,
     polls: VecDeque<WaitingPoll>,
     /// Repeats take turns with first attempts, so that neither can starve the other.
     prefers_repeat: bool,
-    /// The answers that wait for the next checkpoint.
-    unsynced: Vec<(QueueReply, QueueResponse)>,
-    /// Whether attempts have ended since the last one.
-    has_settled: bool,
-    /// The checkpoint in progress, if any. It returns the messages that it could not hand over.
-    commit: JoinSet<Result<Vec<ReceivedMessage>, StopReason>>,
+    /// The latest version of the steps that was compared with the earlier ones.
+    compared_version: Option<u64>,
+    /// When to look for attempts whose records will never be read.
+    sweep_at: Instant,
     deleted_at: Instant,
 }
 
-/// The latest attempt at an unsettled record.
-#[derive(Clone, Copy)]
-struct ConsumerAttempt {
-    state: ReceiveState,
-    visible_at: Instant,
-    /// Whether the scheduler has the record. After a restart, it must first be read again.
-    is_loaded: bool,
-}
-
-impl ConsumerAttempt {
-    fn new(state: ReceiveState, is_loaded: bool) -> Self {
-        let left =
-            Duration::from_millis(state.visible_ms.saturating_sub(clock::now_ms()).max(0) as u64);
-        Self {
-            state,
-            visible_at: Instant::now() + left.min(VISIBILITY_MAX),
-            is_loaded,
-        }
-    }
-
-    fn hide_for(&mut self, time: Duration) {
-        self.visible_at = Instant::now() + time;
-        self.state.visible_ms = clock::now_ms() + time.as_millis() as i64;
-    }
-
-    fn is_failing(&self, now: Instant) -> bool {
-        self.is_loaded && self.state.receives > u32::from(self.is_in_flight(now))
-    }
-
-    fn is_in_flight(&self, now: Instant) -> bool {
-        !self.state.is_deleted && now < self.visible_at
-    }
-}
-
 impl ConsumerQueue {
-    pub(super) fn new(keyed: KeyedDelivery, settings: QueueSettings) -> Result<Self, StopReason> {
-        let delivery = &keyed.delivery;
-        let stored = match delivery.progress.receipts(delivery.index) {
-            Some(bytes) => receipts::decode(&bytes).ok_or_else(|| {
-                StopReason::failed(format!(
-                    "the receipts of sink `{}` have an unknown format",
-                    delivery.id
-                ))
-            })?,
-            None => BTreeMap::new(),
-        };
+    pub(super) fn new(
+        mut keyed: KeyedDelivery,
+        settings: QueueSettings,
+    ) -> Result<Self, StopReason> {
+        let now = Instant::now();
+        let states = mem::take(&mut keyed.setup.attempts.states);
+        keyed.window.take_changes();
 
         Ok(Self {
             settings,
-            issuer: ReceiptIssuer::new(&delivery.target.context),
-            attempts: stored
-                .into_iter()
-                .map(|(id, state)| (id, ConsumerAttempt::new(state, false)))
-                .collect(),
-            attempts_max: keyed.setup.limits.received_messages.min(RECEIVED_MAX),
+            issuer: ReceiptIssuer::new(&keyed.delivery.target.context),
+            attempts: AttemptTable::restore(states, now),
+            journal: QueueJournal::new(keyed.delivery.clone(), &keyed.setup)?,
             polls: VecDeque::new(),
             prefers_repeat: true,
-            unsynced: Vec::new(),
-            has_settled: false,
-            commit: JoinSet::new(),
-            deleted_at: Instant::now(),
+            compared_version: None,
+            sweep_at: now,
+            deleted_at: now,
             keyed,
         })
     }
@@ -139,35 +97,29 @@ impl ConsumerQueue {
         loop {
             let now = Instant::now();
             self.advance(now).await?;
-            self.publish_status(now);
+            self.commit().await?;
+            self.publish_status();
 
-            self.begin_commit();
             let stop_at = self.stop_at(*drain.borrow_and_update());
-            if stop_at.is_some_and(|at| at <= now) || self.keyed.end_input().await? {
-                return self.finish().await;
+            let has_ended = self.keyed.end_input().await;
+            if stop_at.is_some_and(|at| at <= now) || !matches!(has_ended, Ok(false)) {
+                // The last deletes are confirmed even if what follows them fails the workflow.
+                let finished = self.finish().await;
+                return has_ended.and(finished);
             }
 
-            let expiry = self
-                .keyed
-                .scheduler
-                .hidden()
-                .map(|(until, _)| until)
-                .find(|until| *until > now);
-            let wake_at = self
-                .polls
-                .iter()
-                .map(|poll| poll.deadline)
-                .chain(expiry)
+            let wake_at = (self.polls.iter().map(|poll| poll.deadline))
+                .chain(self.attempts.next_deadline())
+                .chain((!self.attempts.unread().is_empty()).then_some(self.sweep_at))
+                .chain(self.journal.retry_at())
                 .chain(stop_at)
                 .chain(self.keyed.next_review())
                 .min();
             let expects_more = self.keyed.expects_more();
             tokio::select! {
-                1.. = inbox.recv_many(&mut calls, CALLS_MAX) => self.accept(mem::take(&mut calls)).await?,
-                Some(result) = self.commit.join_next() => {
-                    self.take_back(&result.map_err(|error| task_died(&error))??);
-                }
-                Some(output) = self.keyed.tasks.next() => self.settle(output?).await?,
+                1.. = inbox.recv_many(&mut calls, CALLS_MAX) => self.accept(mem::take(&mut calls)),
+                Some(unseen) = self.journal.next_outcome() => self.take_back(&unseen?),
+                Some(output) = self.keyed.tasks.next() => self.settle_dead_letters(output?),
                 work = feed.next(expects_more) => self.keyed.accept(work).await?,
                 Ok(()) = self.keyed.earlier_keys.changed(), if self.keyed.parking.has_earlier_keys() => self.keyed.hold_earlier_keys(),
                 Ok(()) = controls.changed() => {}
@@ -179,24 +131,35 @@ impl ConsumerQueue {
 
     /// Does everything that is due.
     async fn advance(&mut self, now: Instant) -> Result<(), StopReason> {
-        self.keyed.scheduler.queues_mut().resize(false);
+        let queues = self.keyed.scheduler.queues_mut();
+        queues.resize_beyond(self.attempts.len());
         self.keyed.load().await?;
         self.skip_requested().await?;
-        self.keyed.review(now).await?;
+        self.pass_edit().await?;
+        self.keyed.review(self.is_patient(now), now).await?;
 
-        self.load_attempts().await?;
-        self.give_up_on_exhausted(now);
-        self.answer_polls(now).await
+        self.attempts.expire(now);
+        self.sweep_unread(now);
+        self.evict_requested();
+        loop {
+            self.resolve_runs().await?;
+            self.answer_polls(now).await?;
+            if !self.attempts.needs_review() {
+                return Ok(());
+            }
+        }
     }
 
-    async fn accept(&mut self, calls: Vec<QueueCall>) -> Result<(), StopReason> {
+    fn accept(&mut self, calls: Vec<QueueCall>) {
         for (request, reply) in calls {
             match request {
                 QueueRequest::Receive(options) => self.add_poll(options, reply),
-                QueueRequest::Update(updates) => self.update(&updates, reply).await?,
+                QueueRequest::Update(updates) => self.update(&updates, reply),
+                // The workflow has begun the skip, which the next turn carries out.
+                QueueRequest::Purge => self.journal.answer(reply, QueueResponse::Purge),
                 QueueRequest::Describe => {
                     let delivery = &self.keyed.delivery;
-                    let in_flight = self.in_flight(Instant::now());
+                    let in_flight = self.attempts.in_flight() as u64;
                     let unsettled = delivery
                         .progress
                         .unsettled(delivery.index, delivery.buffer.bounds().1);
@@ -208,55 +171,55 @@ impl ConsumerQueue {
                 }
             }
         }
-        Ok(())
     }
 
-    /// Starts a checkpoint for all changes so far, unless one is in progress.
-    fn begin_commit(&mut self) {
-        if !self.commit.is_empty() || (self.unsynced.is_empty() && !self.has_settled) {
-            return;
-        }
-
-        let delivery = &self.keyed.delivery;
-        let states = self
-            .attempts
-            .iter()
-            .map(|(id, attempt)| (*id, attempt.state));
-        delivery
-            .progress
-            .set_receipts(delivery.index, receipts::encode(states));
-        self.has_settled = false;
-
-        let answers = mem::take(&mut self.unsynced);
-        let checkpoint = self.keyed.setup.checkpoint.clone();
-        self.commit.spawn(async move {
-            let is_durable = match checkpoint.write().await {
-                // I8: the consumers try again.
-                Err(StopReason::Full { .. }) => false,
-                result => result.map(|()| true)?,
-            };
-
-            let mut unseen = Vec::new();
-            for (reply, response) in answers {
-                let unsent = if is_durable {
-                    reply.send(Ok(response)).err()
-                } else {
-                    Some(Ok(response))
-                };
-                if let Some(Ok(QueueResponse::Receive(messages))) = unsent {
-                    unseen.extend(messages);
-                }
-            }
-            Ok(unseen)
-        });
+    async fn commit(&mut self) -> Result<(), StopReason> {
+        (self.journal)
+            .commit(&mut self.attempts, &mut self.keyed.window)
+            .await
     }
 
     async fn finish(&mut self) -> Result<(), StopReason> {
-        while let Some(result) = self.commit.join_next().await {
-            self.take_back(&result.map_err(|error| task_died(&error))??);
-            self.begin_commit();
+        while let Some(unseen) = self.journal.next_outcome().await {
+            self.take_back(&unseen?);
+            self.commit().await?;
+        }
+        self.journal.close(&self.attempts);
+        Ok(())
+    }
+
+    async fn pass_edit(&mut self) -> Result<(), StopReason> {
+        while let Some(version) = self.keyed.scheduler.queues().waiting_version()
+            && self.compared_version.replace(version) != Some(version)
+            && Box::pin(edits::keeps_keys(&mut self.keyed, version)).await?
+        {
+            self.keyed.scheduler.queues_mut().continue_with(version);
         }
         Ok(())
+    }
+
+    /// Returns whether parking can wait. Jobs take their time, and parking only some keys frees nothing.
+    fn is_patient(&self, now: Instant) -> bool {
+        let is_too_large = match (&self.keyed.delivery.buffer, self.settings.max_backlog_bytes) {
+            (WorkflowBuffer::File(file), Some(limit)) => {
+                file.log().stream_bytes(file.stream_id()) > Some(limit / 2)
+            }
+            _ => false,
+        };
+        let is_recent =
+            (self.attempts.oldest()).is_none_or(|(_, oldest)| now < oldest.since + JOB_PATIENCE);
+        (is_recent && !is_too_large) || self.attempts.len() > self.keyed.setup.limits.parked_keys
+    }
+
+    /// Returns how many messages may be received and not deleted (I9).
+    fn attempts_max(&self) -> usize {
+        let usual = self.keyed.setup.limits.received_messages;
+        let least = usual.min(RECEIVED_MAX);
+        if self.journal.uses_register() {
+            least
+        } else {
+            MemoryBudget::share(usual).max(least)
+        }
     }
 
     /// The messages and receipts outlive a stop, so it does not wait for consumers that are away or slow.
@@ -266,23 +229,13 @@ impl ConsumerQueue {
             .map(|_| self.deleted_at + STOP_PATIENCE)
     }
 
-    fn in_flight(&self, now: Instant) -> u64 {
-        self.attempts
-            .values()
-            .filter(|attempt| attempt.is_in_flight(now))
-            .count() as u64
-    }
-
-    fn publish_status(&self, now: Instant) {
+    fn publish_status(&self) {
         let delivery = &self.keyed.delivery;
         delivery
             .reporter
             .set_oldest_in_flight(self.keyed.window.oldest_ms());
 
-        let failing = self
-            .attempts
-            .iter()
-            .find(|(_, attempt)| attempt.is_failing(now));
+        let failing = self.attempts.failing_from(0);
         delivery
             .flow
             .eviction
@@ -297,7 +250,7 @@ impl ConsumerQueue {
                 )
             });
         *delivery.flow.keyed() = KeyedFlow {
-            queue: Some(QueueDepth::new(0, self.in_flight(now))),
+            queue: Some(QueueDepth::new(0, self.attempts.in_flight() as u64)),
             bottleneck: self.describe_limit().or(repeats),
             ..KeyedFlow::default()
         };
@@ -306,7 +259,7 @@ impl ConsumerQueue {
     /// Says why consumers get nothing although messages wait (I14).
     fn describe_limit(&self) -> Option<String> {
         let queues = self.keyed.scheduler.queues();
-        if self.attempts.len() >= self.attempts_max {
+        if self.attempts.len() >= self.attempts_max() {
             return Some(format!(
                 "{} messages are received and not deleted, which is the limit; no others are handed out",
                 self.attempts.len()
@@ -329,8 +282,4 @@ impl ConsumerQueue {
         }
         queues.waiting(KEYLESS).filter(|records| !records.is_empty()).map(|_| "messages without a key are handed out one at a time; set `shard_key`, or `ordered: false` to give up all order".to_owned())
     }
-}
-
-fn task_died(error: &JoinError) -> StopReason {
-    StopReason::failed(format!("a task of a queue died: {error}"))
 }

@@ -78,6 +78,8 @@ pub(super) struct KeyedQueues {
     usual_cache: Tally,
     unparked_max: Tally,
     cached_max: Tally,
+    /// How many records do not count toward the look-ahead.
+    exempt: usize,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -131,6 +133,7 @@ impl KeyedQueues {
             usual_cache: cache,
             unparked_max: cache,
             cached_max: cache,
+            exempt: 0,
         };
         queues.resize(false);
         queues
@@ -140,7 +143,8 @@ impl KeyedQueues {
     pub(super) fn resize(&mut self, is_stalled: bool) {
         self.cached_max.bytes = MemoryBudget::share(self.usual_cache.bytes);
         self.unparked_max = Tally {
-            records: MemoryBudget::share(self.usual_lookahead).max(self.usual_cache.records),
+            records: MemoryBudget::share(self.usual_lookahead).max(self.usual_cache.records)
+                + self.exempt,
             bytes: usize::MAX,
         };
         if is_stalled {
@@ -148,6 +152,12 @@ impl KeyedQueues {
             self.unparked_max.bytes = STALLED_BYTES_MAX.max(record_bytes * STALLED_RECORDS_MIN);
         }
         self.admit();
+    }
+
+    /// Like [`Self::resize`], for a queue whose consumers hold some records. It looks past those.
+    pub(super) fn resize_beyond(&mut self, held_records: usize) {
+        self.exempt = held_records;
+        self.resize(false);
     }
 
     pub(super) fn cache_limit(&self) -> Tally {
@@ -212,6 +222,13 @@ impl KeyedQueues {
     /// Drops the message of a record that was taken, if it can be loaded again.
     pub(super) fn unload(&mut self, record: &mut QueuedRecord) {
         self.cached.unload(record);
+    }
+
+    /// Frees the room that a key has for further records. I9: very many keys may be postponed.
+    pub(super) fn shrink(&mut self, key: u64) {
+        if let Some(queue) = self.queues.get_mut(&key).filter(|it| it.waiting.is_empty()) {
+            queue.waiting.shrink_to_fit();
+        }
     }
 
     /// Makes the records of some keys wait from a sequence number on, and releases all others.
@@ -323,12 +340,29 @@ impl KeyedQueues {
         records
     }
 
-    /// Takes one record, if it is the first of a ready key.
-    pub(super) fn take_ready(&mut self, id: RecordId) -> Option<Vec<QueuedRecord>> {
-        let key = *self.ready.get(&id)?;
-        let mut records = Vec::new();
-        self.take_while(key, &mut records, |taken, _| taken.is_empty());
-        Some(records)
+    /// Returns the oldest ready key whose first record is not before the given one, with that record.
+    pub(super) fn ready_from(&self, id: RecordId) -> Option<(RecordId, u64)> {
+        self.ready.range(id..).next().map(|(id, key)| (*id, *key))
+    }
+
+    /// Returns the tickets of all records in the queues that are not in a request.
+    pub(super) fn tickets(&self) -> impl Iterator<Item = &RecordTicket> {
+        let queues = self.queues.values();
+        queues
+            .flat_map(|queue| queue.waiting.iter().chain(queue.tail.iter().flatten()))
+            .map(|record| &record.ticket)
+    }
+
+    /// Returns where the version begins whose records wait for an edit.
+    pub(super) fn waiting_version(&self) -> Option<u64> {
+        let next = self.held.front()?;
+        (self.blockage() == Some(QueueBlockage::Edit)).then_some(next.ticket.era.version)
+    }
+
+    /// Lets the records of that version join the earlier ones, whose keys it does not change.
+    pub(super) fn continue_with(&mut self, version: u64) {
+        self.era.version = version;
+        self.admit();
     }
 
     /// Fills up a failed request with records that were already waiting at the given time: first
@@ -388,7 +422,8 @@ impl KeyedQueues {
         self.admit();
     }
 
-    fn take_while(
+    /// Adds a key's next records to those taken, for as long as they are accepted.
+    pub(super) fn take_while(
         &mut self,
         key: u64,
         taken: &mut Vec<QueuedRecord>,

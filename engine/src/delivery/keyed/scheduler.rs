@@ -90,6 +90,7 @@ pub(super) struct KeyScheduler {
     /// How many new requests have probed an outage.
     probes: u32,
     attempts: u64,
+    created: Instant,
 }
 
 impl KeyScheduler {
@@ -116,6 +117,7 @@ impl KeyScheduler {
             yielded_after: None,
             probes: 0,
             attempts: 0,
+            created: now,
         }
     }
 

@@ -7,7 +7,11 @@ use hermod_sdk::{Message, Position, SinkRecord};
 use crate::{
     buffer::progress::{DeliveryProgress, ProgressMark},
     delivery::reload::{EMPTY_DIGEST, add_to_digest, payload_hash},
-    storage::{parked::SplitPart, settled::RecordId, source_position},
+    storage::{
+        parked::SplitPart,
+        settled::{RecordId, SettledChange},
+        source_position,
+    },
 };
 
 /// I9: its size depends only on the number of unsettled messages, however far apart they are.
@@ -23,6 +27,8 @@ pub(super) struct DeliveryWindow {
     /// settled yet. A fix that is applied to the backlog of a paused sink then reaches them too.
     defers_gaps: bool,
     deferred_gaps: Vec<Range<u64>>,
+    /// Set for a queue: the changes that its journal does not have yet.
+    changes: Option<Vec<SettledChange>>,
 }
 
 struct UnsettledMessage {
@@ -84,7 +90,40 @@ impl DeliveryWindow {
             position_at_end: None,
             defers_gaps: false,
             deferred_gaps: Vec::new(),
+            changes: None,
         }
+    }
+
+    /// Returns what was settled since the first or the last call.
+    pub(super) fn take_changes(&mut self) -> Vec<SettledChange> {
+        self.changes.replace(Vec::new()).unwrap_or_default()
+    }
+
+    pub(super) fn has_changes(&self) -> bool {
+        (self.changes.as_ref()).is_some_and(|changes| !changes.is_empty())
+    }
+
+    fn change(&mut self, change: SettledChange) {
+        if let Some(changes) = &mut self.changes {
+            match (changes.last_mut(), &change) {
+                (Some(SettledChange::Range(last)), SettledChange::Range(next))
+                    if last.end == next.start =>
+                {
+                    last.end = next.end;
+                }
+                _ => changes.push(change.clone()),
+            }
+        }
+        self.progress
+            .with_settled(self.sink, |settled| settled.apply(change));
+    }
+
+    /// Returns each unsettled message, with the keys of its records if it has several.
+    pub(super) fn messages(&self) -> impl Iterator<Item = (u64, Option<&[SplitPart]>)> {
+        self.unsettled.iter().map(|(seq, message)| {
+            let parts = message.split.as_ref().map(|split| &split.parts[..]);
+            (*seq, parts)
+        })
     }
 
     pub(super) fn cursor(&self) -> u64 {
@@ -174,6 +213,7 @@ impl DeliveryWindow {
 
     fn settle_gaps(&mut self) {
         for gap in self.deferred_gaps.drain(..) {
+            // A journal needs no gaps, because the steps find them again.
             self.progress
                 .with_settled(self.sink, |settled| settled.insert(gap));
         }
@@ -198,8 +238,12 @@ impl DeliveryWindow {
         let split = (count > 1).then(|| Box::new(SplitMessage::new(parts, keys)));
 
         self.add_gap(self.end..seq);
+        let digest = split.as_ref().map_or(0, |split| split.digest);
+        if (self.progress).with_settled(self.sink, |settled| settled.has_other_parts(seq, digest)) {
+            // I4: all of its records are written, so the later messages of their keys must follow again.
+            self.change(SettledChange::Forget(seq));
+        }
         self.progress.with_settled(self.sink, |settled| {
-            settled.verify_parts(seq, split.as_ref().map_or(0, |split| split.digest));
             for (part, record) in found[first..].iter_mut().enumerate() {
                 record.take_if(|_| settled.contains(seq) || settled.contains_part(seq, part));
             }
@@ -226,23 +270,22 @@ impl DeliveryWindow {
 
     /// Marks records as confirmed, durably dead-lettered, parked or deliberately skipped.
     pub(super) fn settle(&mut self, ids: &[RecordId]) {
-        for &RecordId { seq, part } in ids {
+        for &id in ids {
+            let seq = id.seq;
             let message = self
                 .unsettled
                 .get_mut(&seq)
                 .expect("a record is settled only once");
             message.records -= 1;
             if message.records > 0 {
-                self.progress.with_settled(self.sink, |settled| {
-                    settled.insert_part(seq, message.digest(), part);
-                });
+                let digest = message.digest();
+                self.change(SettledChange::Part { id, digest });
                 continue;
             }
 
             let mut position = message.position_before.take();
             self.unsettled.remove(&seq);
-            self.progress
-                .with_settled(self.sink, |settled| settled.insert(seq..seq + 1));
+            self.change(SettledChange::Range(seq..seq + 1));
 
             let following = self.position_from(seq);
             if let Some(later) = following.take() {

@@ -8,7 +8,7 @@ use hermod_wal::{Log, LogStreamInfo};
 use super::Engine;
 use crate::{
     buffer::orphaned::{self, BufferBacklog},
-    storage::{keys, receipts},
+    storage::{keys, receipts::ReceiptRegister},
 };
 
 /// Returns what each workflow has in the node's own log, in the order of their IDs. The node's
@@ -63,7 +63,8 @@ impl Tally {
         }
 
         for (_, encoded) in log.registers(&keys::receipts(scope, "")) {
-            data.receipts += receipts::decode(&encoded).map_or(0, |states| states.len() as u64);
+            data.receipts +=
+                ReceiptRegister::decode(&encoded).map_or(0, |register| register.attempts());
         }
     }
 

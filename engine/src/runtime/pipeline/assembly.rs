@@ -1,6 +1,10 @@
 //! Builds a pipeline from a plan and the state that was taken over, without starting anything.
 
-use std::{collections::BTreeMap, mem, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    mem,
+    sync::{Arc, atomic::AtomicBool},
+};
 
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -101,6 +105,7 @@ impl Pipeline {
             drain: watch::Sender::new(None),
             abort: CancellationToken::new(),
             stopped,
+            has_lingered: AtomicBool::new(false),
             public_plan: plan.public_view(),
             plan,
         };
@@ -140,6 +145,7 @@ impl Pipeline {
             intents,
             gates: resources.gates,
             parked: takeover.recovered.lots,
+            attempts: std::sync::Mutex::new(takeover.recovered.attempts),
             key_history: takeover.key_history,
             healing_steps: takeover.healing_steps,
             replay_tally: resources.replay_tally,
@@ -151,6 +157,7 @@ impl Pipeline {
             dead_letter_sink: None,
             crash_registration,
             log_revoked: CancellationToken::new(),
+            linger: resources.linger.get().copied(),
         })
     }
 }

@@ -2,7 +2,9 @@
 
 use tokio::sync::{mpsc, watch};
 
-use super::{Pipeline, PipelineComponents, Workflow, auto_replay::AutoReplayer, lag, tables};
+use super::{
+    Pipeline, PipelineComponents, Workflow, auto_replay::AutoReplayer, lag, queue_limits, tables,
+};
 use crate::{
     delivery::probes::StartupProbes,
     plan::AcknowledgmentLevel,
@@ -55,6 +57,7 @@ impl Pipeline {
                 lag::monitor(self.shared.clone()),
             );
         }
+        self.start_queue_limits(&tasks, &failure_tx);
         if let Some(store) = self.shared.idempotency().cloned() {
             self.spawn_component(&tasks, "idempotency", &failure_tx, store.run());
         }
@@ -80,6 +83,28 @@ impl Pipeline {
             delivery_tasks,
             source_reader,
             end,
+        }
+    }
+
+    fn start_queue_limits(
+        &self,
+        tasks: &TaskGroup,
+        failure_tx: &mpsc::Sender<(&'static str, StopReason)>,
+    ) {
+        for (index, sink) in self.shared.plan.sinks.iter().enumerate() {
+            if let Some(queue) = sink.factory.queue()
+                && (queue.max_age.is_some() || queue.max_backlog_bytes.is_some())
+            {
+                let metrics = self.options.metrics.clone();
+                let limits = queue_limits::enforce(
+                    self.shared.clone(),
+                    index,
+                    queue,
+                    self.checkpoint.clone(),
+                    metrics,
+                );
+                self.spawn_component(tasks, "queue limits", failure_tx, limits);
+            }
         }
     }
 

@@ -1,6 +1,9 @@
 //! Starts the dispatcher and the writers of a workflow's sinks.
 
-use std::sync::Arc;
+use std::{
+    mem,
+    sync::{Arc, PoisonError},
+};
 
 use hermod_sdk::{
     ResumeMode, SinkContext, SinkOwnership,
@@ -136,6 +139,10 @@ impl Pipeline {
             key_settings: plan.options.key_settings,
             key_history: self.key_history.clone(),
             lot: self.parked.get(index).cloned(),
+            attempts: (self.attempts.lock().unwrap_or_else(PoisonError::into_inner))
+                .get_mut(index)
+                .map(mem::take)
+                .unwrap_or_default(),
             may_reread: is_local && self.shared.buffer.ring().is_none(),
             gates: self.gates.clone(),
             limits: self.shared.limits,

@@ -1,11 +1,11 @@
 //! Workflow shutdown, which stops the components in an order that loses no data.
 
-use std::time::Duration;
+use std::{sync::atomic::Ordering, time::Duration};
 
 use hermod_sdk::ErrorPolicy;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Pipeline, PipelineComponents};
+use super::{Pipeline, PipelineComponents, fault_of};
 use crate::{
     delivery::probes::drain_requested,
     ingest::source_reader,
@@ -226,6 +226,36 @@ impl Pipeline {
         }
     }
 
+    /// I13: lets the queues hand out what they have, although something else has failed the workflow.
+    async fn linger(&self, components: &mut PipelineComponents, stop: &StopReason) {
+        let shared = &self.shared;
+        let end = shared.buffer.bounds().1;
+        let has_messages = (shared.plan.sinks.iter().enumerate()).any(|(index, sink)| {
+            sink.factory.queue().is_some()
+                && !shared.flows[index].has_queue_ended()
+                && shared.progress.unsettled(index, end) > 0
+        });
+        let is_stopping = shared.drain.borrow().is_some() || self.is_draining_orphan();
+        let Some((time, fault)) = self.linger.zip(fault_of(stop)) else {
+            return;
+        };
+        if !has_messages || is_stopping || self.log_revoked.is_cancelled() {
+            return;
+        }
+
+        components.source_reader = None;
+        shared.has_lingered.store(true, Ordering::Relaxed);
+        shared
+            .status
+            .transition(WorkflowRunState::Failed, Some(fault));
+        tokio::select! {
+            () = tokio::time::sleep(time) => {}
+            () = drain_requested(shared.drain.subscribe()) => {}
+            () = shared.abort.cancelled() => {}
+            () = self.log_revoked.cancelled() => {}
+        }
+    }
+
     /// Stops all components after a failure. Cursors that have advanced are still checkpointed.
     pub(super) async fn fail(
         &self,
@@ -238,6 +268,7 @@ impl Pipeline {
             ingress.gate().close().await;
         }
         self.stop_reading.cancel();
+        self.linger(components, &stop).await;
         components.tasks.cancel();
         components.delivery_tasks.cancel();
         components.tasks.ended().await;

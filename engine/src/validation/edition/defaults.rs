@@ -7,7 +7,7 @@
 //! ```
 //!
 //! `with` and `without` are optional, and name another key that must be set or unset. `among` lists
-//! the values that the `with` key must have, if not any will do. Edition 2 also includes the
+//! the values that the `with` key must have, if not any will do, and `suffix` how it must end. Edition 2 also includes the
 //! `x-new` defaults, which edition 1 gives only to sources and sinks created since they exist.
 
 use std::fmt;
@@ -84,6 +84,11 @@ impl Edition {
             let among = rule.among().as_array().zip(with_value);
             let applies = since <= u64::from(self.0)
                 && among.is_none_or(|(values, value)| values.contains(value))
+                && rule.suffix().is_none_or(|suffix| {
+                    with_value
+                        .and_then(Value::as_str)
+                        .is_some_and(|it| it.ends_with(suffix))
+                })
                 && rule.with().is_none_or(is_set)
                 && !rule.without().is_some_and(is_set);
             if applies && !is_set(key) {

@@ -48,10 +48,13 @@ impl WorkflowDeadLetters {
             None => DeadLetterQueue::open(log, id)?,
         };
         let running = workflow.filter(|workflow| {
-            !matches!(
-                workflow.status().state,
-                WorkflowRunState::Stopped | WorkflowRunState::Completed | WorkflowRunState::Failed
-            )
+            workflow.is_lingering()
+                || !matches!(
+                    workflow.status().state,
+                    WorkflowRunState::Stopped
+                        | WorkflowRunState::Completed
+                        | WorkflowRunState::Failed
+                )
         });
         Some(Self {
             id: id.to_owned(),

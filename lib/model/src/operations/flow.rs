@@ -91,11 +91,29 @@ pub struct QueueDepth {
     pub waiting: u64,
     /// How many a consumer holds.
     pub in_flight: u64,
+    /// How many it has dropped in this run, because of `max_age_ms` or `max_backlog_bytes`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub dropped: u64,
+    /// When it last did, in milliseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dropped_ms: Option<u64>,
+}
+
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 impl QueueDepth {
     #[doc(hidden)]
     pub fn new(waiting: u64, in_flight: u64) -> Self {
-        Self { waiting, in_flight }
+        Self {
+            waiting,
+            in_flight,
+            ..Self::default()
+        }
     }
 }

@@ -38,7 +38,7 @@ const WORKFLOW_ALERTS: [&str; 7] = [
 ];
 const SPACE_ALERTS: [&str; 2] = ["disk", "quota"];
 pub(super) const STORE_ALERTS: [&str; 2] = ["audit_log", "store_clock"];
-pub(crate) const TARGET_ALERTS: [&str; 1] = ["target_loss"];
+pub(crate) const TARGET_ALERTS: [&str; 2] = ["target_loss", "queue_dropping"];
 const CERTIFICATE_ALERTS: [&str; 1] = ["certificate"];
 pub(crate) const NODE_LOSS_ALERTS: [&str; 3] =
     ["node_gone", "orphaned_backlog", "buffer_under_replicated"];

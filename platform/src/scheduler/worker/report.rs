@@ -16,6 +16,7 @@ use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
 use hermod_engine::{SourcePlan, Workflow};
 use hermod_history::{HistoryEvent, HistoryEventKind};
 use hermod_model::resources::PendingVersion;
+use hermod_sdk::ErrorCause;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, OperationRejection, Revision,
     StoreOperation, StoreTransaction,
@@ -281,20 +282,30 @@ impl WorkerReporter {
 
     /// Returns an ongoing event for each workflow that cannot run on this node.
     pub(super) fn failures(&self, now_ms: u64) -> Vec<HistoryEvent> {
-        lock(&self.inactive)
+        let failure = |workflow: &str, reason: Option<String>, cause: Option<ErrorCause>| {
+            let mut event = HistoryEvent::since(now_ms, HistoryEventKind::WorkflowFailed)
+                .of(workflow)
+                .with_reason(reason.unwrap_or_default());
+            event.cause = cause;
+            event
+        };
+
+        let mut events: Vec<HistoryEvent> = lock(&self.inactive)
             .iter()
             .filter(|(_, inactive)| inactive.state == WorkflowState::Failed)
             .map(|(workflow, inactive)| {
-                let mut event = HistoryEvent::since(now_ms, HistoryEventKind::WorkflowFailed)
-                    .of(workflow)
-                    .with_reason(inactive.reason.clone().unwrap_or_default());
-                event.cause = inactive
-                    .last_status
-                    .as_ref()
-                    .and_then(|status| status.reason_cause());
-                event
+                let status = inactive.last_status.as_ref();
+                let cause = status.and_then(|status| status.reason_cause());
+                failure(workflow, inactive.reason.clone(), cause)
             })
-            .collect()
+            .collect();
+        for workflow in self.context.engine.workflows() {
+            if workflow.is_lingering() {
+                let cause = workflow.faults().workflow.map(|fault| fault.cause);
+                events.push(failure(workflow.id(), workflow.status().reason, cause));
+            }
+        }
+        events
     }
 
     /// Returns the status of one of this node's workflows, including step and edge counters.

@@ -59,6 +59,7 @@ impl WorkflowService for ApiBackend {
         problems.extend(unsupported);
         problems.extend(grpc_sources::warning(&self.server, bundle));
         problems.extend(buffer_choice::local_source_warning(&self.context, bundle));
+        problems.extend(buffer_choice::queue_warning(&self.context, bundle));
         problems.extend(ordering::warnings(&self.context, bundle));
         problems
     }

@@ -6,6 +6,7 @@ use std::{
 };
 
 use hermod_api::internal::QueueSecrets;
+use hermod_engine::internal::{WEAK_SECRET, is_weak_secret};
 use hermod_model::document::ConnectorRef;
 use hermod_sdk::Secret;
 use hermod_storage::{ObjectKey, ObjectKind, ReadConsistency, registry::RegistryError};
@@ -24,6 +25,8 @@ pub(super) struct QueueDirectory {
     pub(super) is_complete: bool,
     /// The queues whose secrets cannot be resolved here. Each is logged once.
     unresolved: HashSet<String>,
+    /// The sink of each queue that consumers may purge.
+    pub(super) purgeable: HashMap<String, String>,
 }
 
 /// A buffer with messages of a queue.
@@ -52,14 +55,23 @@ impl QueueDirectory {
     ) -> Result<Self, RegistryError> {
         let mut secrets = HashMap::new();
         let mut unresolved = HashSet::new();
+        let mut purgeable = HashMap::new();
 
         for (queue, key) in context.paths.queue_sinks() {
             let Some(sink) = context.registry().find(key.kind, &key.id).await? else {
                 continue;
             };
-            match secret_of(context, &key, sink.document.into()) {
-                Ok(secret) => {
-                    secrets.insert(queue, secret);
+            match access_of(context, &key, sink.document.into()) {
+                Ok(access) => {
+                    let is_new =
+                        previous.is_none_or(|it| it.secrets.get(&queue) != Some(&access.secrets));
+                    if is_new && is_weak_secret(&access.secrets[0]) {
+                        tracing::warn!("queue `{queue}` {WEAK_SECRET}");
+                    }
+                    if access.allows_purge {
+                        purgeable.insert(queue.clone(), key.id.to_string());
+                    }
+                    secrets.insert(queue, access.secrets);
                 }
                 Err(error) => {
                     if previous.is_none_or(|previous| !previous.unresolved.contains(&queue)) {
@@ -75,20 +87,37 @@ impl QueueDirectory {
             orphans: orphans(context).await?,
             is_complete: context.key.get().is_some(),
             unresolved,
+            purgeable,
         })
     }
 }
 
-fn secret_of(context: &PlatformContext, key: &ObjectKey, sink: Value) -> anyhow::Result<String> {
+/// What a sink lets consumers do.
+struct QueueAccess {
+    /// The current one comes first.
+    secrets: Vec<String>,
+    allows_purge: bool,
+}
+
+fn access_of(
+    context: &PlatformContext,
+    key: &ObjectKey,
+    sink: Value,
+) -> anyhow::Result<QueueAccess> {
     let sink = context
         .decrypt_document(key, sink)
         .map_err(anyhow::Error::msg)?;
-    Ok(Secret::new(
-        ConnectorRef::from(&sink).config()["secret"]
-            .as_str()
-            .unwrap_or_default(),
-    )
-    .resolve()?)
+    let config = ConnectorRef::from(&sink).config();
+    let resolve = |key: &str| Secret::new(config[key].as_str().unwrap_or_default()).resolve();
+
+    // The variable of a previous secret may be gone before the sink is edited again.
+    let secrets = [Some(resolve("secret")?), resolve("previous_secret").ok()];
+    let mut allows_purge = config["allow_purge"].clone();
+    hermod_sdk::coerce(&mut allows_purge, &serde_json::json!({"type": "boolean"}));
+    Ok(QueueAccess {
+        secrets: secrets.into_iter().flatten().collect(),
+        allows_purge: allows_purge == true,
+    })
 }
 
 pub(super) async fn orphans(

@@ -19,13 +19,17 @@ use crate::{
     cluster::{members, status},
     context::PlatformContext,
     documents::compatibility::{
-        CLUSTER_BUFFER, INTEGRITY_ALERTS, SLOW_DISKS, STORE_ALERTS, TABLE_STATUS, TARGET_LOSSES,
+        CLUSTER_BUFFER, INTEGRITY_ALERTS, QUEUE_JOURNAL, SLOW_DISKS, STORE_ALERTS, TABLE_STATUS,
+        TARGET_LOSSES,
     },
     scheduler::{backlogs, cluster_status},
 };
 
 /// A node counts as up if it was heard from within this many milliseconds.
 const UNRESPONSIVE_AFTER_MS: u64 = 10_000;
+
+/// A queue counts as dropping messages for this many milliseconds after it last did.
+const DROPPING_FOR_MS: u64 = 300_000;
 
 /// Takes a snapshot of all workflows and nodes, of the tables that have diverged, and of the causes
 /// of the workflows' problems.
@@ -53,6 +57,12 @@ pub(super) async fn take(
             .values()
             .filter_map(|reported| target_losses(&reported.status));
         tables.target_losses.extend(losses);
+    }
+    if context.compatibility.all_support(QUEUE_JOURNAL) {
+        let now_ms = context.store().now_ms();
+        let drops =
+            (statuses.values()).filter_map(|reported| queue_drops(&reported.status, now_ms));
+        tables.queue_drops.extend(drops);
     }
     let causes = statuses
         .values()
@@ -89,6 +99,25 @@ fn target_losses(status: &ExtendedWorkflowStatus) -> Option<(String, String)> {
         .collect();
     let is_reported = !losses.is_empty() && status.state != WorkflowState::Stopped;
     is_reported.then(|| (status.workflow.clone(), losses.join("; ")))
+}
+
+/// Returns a workflow's ID and describes what its queues have dropped, if any has done so recently.
+fn queue_drops(status: &ExtendedWorkflowStatus, now_ms: u64) -> Option<(String, String)> {
+    let drops: Vec<String> = (status.sinks.iter())
+        .filter_map(|sink| Some((&sink.id, sink.more.queue?)))
+        .filter(|(_, queue)| {
+            queue
+                .dropped_ms
+                .is_some_and(|at| now_ms < at + DROPPING_FOR_MS)
+        })
+        .map(|(sink, queue)| {
+            format!(
+                "sink `{sink}` has dropped {} of its messages before a worker deleted them",
+                queue.dropped
+            )
+        })
+        .collect();
+    (!drops.is_empty()).then(|| (status.workflow.clone(), drops.join("; ")))
 }
 
 /// Describes the problems of the buffer groups, and the orphaned backlogs of active workflows.

@@ -5,14 +5,14 @@ use std::{mem, time::Duration};
 use hermod_sdk::ErrorKind;
 use tokio::time::Instant;
 
-use super::{ConsumerQueue, receipt::Receipt};
+use super::{ConsumerQueue, attempts::Custody, receipt::Receipt};
 use crate::{
     delivery::{
         judgment::WriteFailure,
         keyed::{
             attempt::{self, TaskOutput},
             record::QueuedRecord,
-            request::{AbandonedRecords, KeyedRequest},
+            request::AbandonedRecords,
         },
         queue_calls::{
             QueueReply, QueueResponse, ReceiptError, ReceiptUpdate, ReceivedMessage, VISIBILITY_MAX,
@@ -25,12 +25,13 @@ use crate::{
 /// Messages are loaded to be settled, so that is done in groups of this size (I9).
 const GROUP_BYTES: usize = 1 << 20;
 
+/// A message that is hidden for this long leaves memory.
+const POSTPONED: Duration = Duration::from_secs(5);
+
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+
 impl ConsumerQueue {
-    pub(super) async fn update(
-        &mut self,
-        updates: &[ReceiptUpdate],
-        reply: QueueReply,
-    ) -> Result<(), StopReason> {
+    pub(super) fn update(&mut self, updates: &[ReceiptUpdate], reply: QueueReply) {
         let receipts: Vec<Option<Receipt>> = updates
             .iter()
             .map(|update| self.issuer.parse(&update.receipt))
@@ -41,29 +42,26 @@ impl ConsumerQueue {
             .flatten()
             .any(|receipt| receipt.epoch > self.issuer.epoch)
         {
-            return Ok(());
+            return;
         }
 
-        let mut deleted = Vec::new();
+        let now = Instant::now();
         let mut results = Vec::with_capacity(updates.len());
         for (receipt, update) in receipts.into_iter().zip(updates) {
             results.push(self.check(receipt).and_then(|id| {
                 if let Some(time) = update.visibility {
-                    return self.change_visibility(id, time);
+                    return self.change_visibility(id, time, now);
                 }
-                deleted.extend(self.delete(id));
+                self.delete(id, now);
                 Ok(())
             }));
         }
-
-        self.confirm(deleted).await?;
-        self.unsynced.push((reply, QueueResponse::Update(results)));
-        Ok(())
+        self.journal.answer(reply, QueueResponse::Update(results));
     }
 
     fn check(&self, receipt: Option<Receipt>) -> Result<RecordId, ReceiptError> {
         let receipt = receipt.ok_or(ReceiptError::Foreign)?;
-        match self.attempts.get(&receipt.id) {
+        match self.attempts.get(receipt.id) {
             Some(attempt) if attempt.state.receives != receipt.receives => {
                 Err(ReceiptError::Superseded)
             }
@@ -71,149 +69,185 @@ impl ConsumerQueue {
         }
     }
 
-    /// Returns the record to confirm, unless it is already settled or has yet to be read.
-    fn delete(&mut self, id: RecordId) -> Option<QueuedRecord> {
-        let attempt = self.attempts.get_mut(&id)?;
-        attempt.state.is_deleted = true;
-        self.deleted_at = Instant::now();
-        self.keyed
-            .scheduler
-            .take_hidden(id, attempt.visible_at)?
-            .records
-            .pop()
+    fn delete(&mut self, id: RecordId, now: Instant) {
+        self.attempts.modify(id, |attempt| {
+            attempt.state.is_deleted = true;
+            attempt.deadline = None;
+            self.deleted_at = now;
+        });
     }
 
-    fn change_visibility(&mut self, id: RecordId, time: Duration) -> Result<(), ReceiptError> {
-        let attempt = self
-            .attempts
-            .get_mut(&id)
-            .filter(|attempt| attempt.is_in_flight(Instant::now()))
-            .ok_or(ReceiptError::NotInFlight)?;
+    fn change_visibility(
+        &mut self,
+        id: RecordId,
+        time: Duration,
+        now: Instant,
+    ) -> Result<(), ReceiptError> {
+        let deadline = self.attempts.get(id).and_then(|attempt| attempt.deadline);
+        if deadline.is_none_or(|deadline| deadline <= now) {
+            return Err(ReceiptError::NotInFlight);
+        }
 
-        let request = self.keyed.scheduler.take_hidden(id, attempt.visible_at);
-        attempt.hide_for(time.min(VISIBILITY_MAX));
-        if let Some(request) = request {
-            self.keyed.scheduler.hide(request, attempt.visible_at);
+        (self.attempts).modify(id, |attempt| {
+            attempt.hide_for(time.min(VISIBILITY_MAX), now);
+        });
+        if time >= POSTPONED {
+            self.keyed.scheduler.unload_hidden(id);
         }
         Ok(())
     }
 
-    /// Continues the attempts of earlier runs whose records have been read again.
-    pub(super) async fn load_attempts(&mut self) -> Result<(), StopReason> {
-        let unloaded: Vec<RecordId> = self
-            .attempts
-            .iter()
-            .filter(|(_, attempt)| !attempt.is_loaded)
-            .map(|(id, _)| *id)
-            .collect();
+    /// Settles the records that are deleted or have had their last attempt, and continues the attempts
+    /// of earlier runs whose records have been read again.
+    pub(super) async fn resolve_runs(&mut self) -> Result<(), StopReason> {
+        loop {
+            self.keyed.load().await?;
+            self.resume_ready();
+            if !self.attempts.needs_review() {
+                return Ok(());
+            }
 
-        for id in unloaded {
-            let delivery = &self.keyed.delivery;
-            if let Some(request) = self.keyed.scheduler.take_ready(id, Instant::now()) {
-                self.resume(request).await?;
-            } else if delivery.progress.has_finished(delivery.index, id.seq) == Some(true) {
-                self.attempts.remove(&id);
-                self.has_settled = true;
+            let finished = self.attempts.review(self.settings.max_receives);
+            if let Some(limit) = self.settings.max_receives
+                && !finished.exhausted.is_empty()
+            {
+                let records = self.take_held(&finished.exhausted);
+                let reason = format!("no consumer has deleted it within `max_receives` ({limit})");
+                self.give_up(records, &reason);
+            }
+            let deleted = self.take_held(&finished.deleted);
+            self.confirm(deleted).await?;
+        }
+    }
+
+    /// Resumes each ready key whose first record has an attempt.
+    fn resume_ready(&mut self) {
+        let mut from = RecordId::default();
+        while let Some(&unread) = self.attempts.unread().range(from..).next()
+            && let Some((ready, key)) = self.keyed.scheduler.queues().ready_from(unread)
+        {
+            if ready == unread {
+                self.resume_run(key);
+            }
+            from = ready;
+        }
+    }
+
+    /// Joins a key's next records with the attempts that an earlier run has begun.
+    pub(super) fn resume_run(&mut self, key: u64) {
+        let mut records = Vec::new();
+        let queues = self.keyed.scheduler.queues_mut();
+        queues.take_while(key, &mut records, |_, record| {
+            self.attempts.unread().contains(&record.ticket.id)
+        });
+
+        for record in records {
+            let id = record.ticket.id;
+            // I3: if the steps have split the message differently, the receipt is for another record.
+            if let Some(digest) = self.keyed.window.digest(id.seq).map(|digest| digest as u32)
+                && (self.attempts.get(id)).is_some_and(|attempt| attempt.state.digest != digest)
+            {
+                self.attempts.modify(id, |attempt| {
+                    attempt.state.digest = digest;
+                    attempt.state.is_deleted = false;
+                    attempt.state.receives = attempt.state.receives.saturating_add(1);
+                });
+            }
+
+            let mut attempt = *self.attempts.get(id).expect("the record has an attempt");
+            attempt.custody = Custody::Scheduler;
+            attempt.state.key = key;
+            self.hold(record, attempt);
+            if attempt.deadline > Some(Instant::now() + POSTPONED) {
+                self.keyed.scheduler.unload_hidden(id);
             }
         }
-        Ok(())
     }
 
-    /// Joins a record with the attempt that an earlier run has begun.
-    pub(super) async fn resume(&mut self, request: KeyedRequest) -> Result<(), StopReason> {
-        let attempt = self
-            .attempts
-            .get_mut(&request.first().id)
-            .expect("the record has an attempt");
-        attempt.is_loaded = true;
-
-        // I3: if the steps have split the message differently, the receipt is for another record.
-        if let Some(digest) = self.keyed.window.digest(request.first().id.seq)
-            && digest as u32 != attempt.state.digest
-        {
-            attempt.state.digest = digest as u32;
-            attempt.state.is_deleted = false;
-            attempt.state.receives = attempt.state.receives.saturating_add(1);
+    /// Forgets the attempts of earlier runs whose records a checkpoint has settled, or the steps now drop.
+    pub(super) fn sweep_unread(&mut self, now: Instant) {
+        if self.attempts.unread().is_empty() || now < self.sweep_at {
+            return;
         }
+        self.sweep_at = now + SWEEP_INTERVAL;
 
-        if attempt.state.is_deleted {
-            return self.confirm(request.records).await;
+        let delivery = &self.keyed.delivery;
+        let finished: Vec<RecordId> = (self.attempts.unread().iter().copied())
+            .filter(|id| self.is_gone(*id, delivery.progress.has_finished(delivery.index, id.seq)))
+            .collect();
+        for id in finished {
+            self.attempts.remove(id);
         }
-        self.keyed.scheduler.hide(request, attempt.visible_at);
-        Ok(())
+    }
+
+    /// Returns whether an attempt's record is settled, given whether its whole message is known to be.
+    fn is_gone(&self, id: RecordId, has_finished: Option<bool>) -> bool {
+        let delivery = &self.keyed.delivery;
+        let key = self.attempts.get(id).map_or(0, |attempt| attempt.state.key);
+        let oldest_parked = self.keyed.parking.lot().and_then(|lot| lot.oldest_seq(key));
+        match has_finished {
+            Some(true) => true,
+            // It is settled for the cursor, and its key has left it behind.
+            None => oldest_parked > Some(id.seq),
+            Some(false) => {
+                oldest_parked.is_none()
+                    && self.keyed.window.digest(id.seq).is_some()
+                    && (delivery.progress).with_settled(delivery.index, |settled| {
+                        settled.contains_part(id.seq, id.part)
+                    })
+            }
+        }
     }
 
     pub(super) async fn skip_requested(&mut self) -> Result<(), StopReason> {
-        let until = self.keyed.delivery.flow.skip_until();
-        self.keyed.skip_requested().await?;
+        let delivery = &self.keyed.delivery;
+        let until = delivery.flow.skip_until();
+        if until > 0 && delivery.progress.mark_of(delivery.index).next < until {
+            self.journal.require_checkpoint();
+            self.keyed.skip_requested().await?;
+        }
 
-        while let Some(attempt) = self.attempts.first_entry()
-            && attempt.key().seq < until
-        {
-            attempt.remove();
-            self.has_settled = true;
+        while let Some((id, _)) = self.attempts.oldest().filter(|(id, _)| id.seq < until) {
+            self.attempts.remove(id);
         }
         Ok(())
     }
 
-    /// Makes dead letters of the records that have had their last attempt, or that an operator has chosen.
-    pub(super) fn give_up_on_exhausted(&mut self, now: Instant) {
-        let flow = self.keyed.delivery.flow.clone();
-        if let Some(seq) = flow.eviction.requested_seq() {
-            let reason = flow.eviction.complete("no consumer has deleted it");
-            let chosen = self
-                .attempts
-                .iter()
-                .filter(|(id, attempt)| id.seq == seq && attempt.is_failing(now))
-                .map(|(id, _)| *id)
-                .take(1)
-                .collect();
-            let records = self.take_attempts(chosen);
-            self.give_up(records, &reason);
-        }
-
-        let Some(limit) = self.settings.max_receives else {
+    /// Makes a dead letter of the failing record that an operator has chosen.
+    pub(super) fn evict_requested(&mut self) {
+        let eviction = &self.keyed.delivery.flow.eviction;
+        let Some(seq) = eviction.requested_seq() else {
             return;
         };
-        let exhausted = self
-            .keyed
-            .scheduler
-            .hidden()
-            .take_while(|(until, _)| *until <= now)
-            .map(|(_, id)| id)
-            .filter(|id| {
-                self.attempts
-                    .get(id)
-                    .is_some_and(|attempt| attempt.state.receives >= limit)
-            })
-            .collect();
-        let records = self.take_attempts(exhausted);
-        self.give_up(
-            records,
-            &format!("no consumer has deleted it within `max_receives` ({limit})"),
-        );
+
+        let reason = eviction.complete("no consumer has deleted it");
+        if let Some((id, _)) = self
+            .attempts
+            .failing_from(seq)
+            .filter(|(id, _)| id.seq == seq)
+        {
+            let records = self.take_held(&[id]);
+            self.give_up(records, &reason);
+        }
     }
 
-    fn take_attempts(&mut self, ids: Vec<RecordId>) -> Vec<QueuedRecord> {
-        ids.into_iter()
-            .filter_map(|id| {
-                let attempt = self.attempts.get(&id)?;
-                let record = self
-                    .keyed
-                    .scheduler
-                    .take_hidden(id, attempt.visible_at)?
-                    .records
-                    .pop()?;
-                Some(QueuedRecord {
-                    rejections: attempt.state.receives,
-                    ..record
-                })
-            })
+    fn take_held(&mut self, ids: &[RecordId]) -> Vec<QueuedRecord> {
+        let scheduler = &mut self.keyed.scheduler;
+        ids.iter()
+            .filter_map(|id| scheduler.take_hidden(*id))
             .collect()
     }
 
     /// I9: the dead letters may have to wait for space, which only deletes can free. So tasks write them.
-    pub(super) fn give_up(&mut self, records: Vec<QueuedRecord>, reason: &str) {
+    pub(super) fn give_up(&mut self, mut records: Vec<QueuedRecord>, reason: &str) {
+        for record in &mut records {
+            self.attempts.modify(record.ticket.id, |attempt| {
+                record.rejections = attempt.state.receives;
+                attempt.custody = Custody::Settling;
+                attempt.deadline = None;
+            });
+        }
+
         for records in into_groups(records) {
             let abandoned = AbandonedRecords {
                 records,
@@ -228,14 +262,14 @@ impl ConsumerQueue {
 
     /// Undoes the attempts of which no consumer has heard.
     pub(super) fn take_back(&mut self, messages: &[ReceivedMessage]) {
+        let now = Instant::now();
         for message in messages {
             if let Ok(id) = self.check(self.issuer.parse(&message.receipt))
-                && self.change_visibility(id, Duration::ZERO).is_ok()
+                && (self.attempts.get(id)).is_some_and(|attempt| !attempt.is_repeated)
+                && self.change_visibility(id, Duration::ZERO, now).is_ok()
             {
                 self.attempts
-                    .entry(id)
-                    .and_modify(|attempt| attempt.state.receives -= 1);
-                self.has_settled = true;
+                    .update(id, |attempt| attempt.state.receives -= 1);
             }
         }
     }
@@ -249,19 +283,26 @@ impl ConsumerQueue {
                 records,
             )
             .await?;
-            self.settle(output).await?;
+            self.settle(output);
         }
         Ok(())
     }
 
-    pub(super) async fn settle(&mut self, output: TaskOutput) -> Result<(), StopReason> {
-        for ticket in &output.settled {
-            self.attempts.remove(&ticket.id);
-        }
-        self.has_settled = true;
+    /// Only a checkpoint stores that they were not delivered.
+    pub(super) fn settle_dead_letters(&mut self, output: TaskOutput) {
+        self.journal.require_checkpoint();
+        self.settle(output);
+    }
 
+    fn settle(&mut self, output: TaskOutput) {
+        let lot = self.keyed.parking.lot();
+        for ticket in &output.settled {
+            self.attempts.remove(ticket.id);
+            if lot.is_some_and(|lot| lot.holds(ticket.key, ticket.id)) {
+                self.journal.require_checkpoint();
+            }
+        }
         self.keyed.apply(output);
-        self.keyed.load().await
     }
 }
 

@@ -36,6 +36,8 @@ pub(super) struct Pressure {
     pub(super) is_overtaken: bool,
     /// Whether a next owner may be waiting to learn which keys are left.
     pub(super) is_handing_over: bool,
+    /// Whether stuck keys may keep delivered messages in the buffer while there is space.
+    pub(super) is_patient: bool,
     pub(super) quota_share: f64,
 }
 
@@ -76,7 +78,7 @@ impl Pressure {
         let is_pressed = must_read_on
             || self.is_blocked()
             || (self.has_tried_all && (is_short_of_space || self.is_handing_over));
-        if !is_pressed && !self.is_overtaken {
+        if !is_pressed && (!self.is_overtaken || (self.is_patient && !is_short_of_space)) {
             return Vec::new();
         }
 

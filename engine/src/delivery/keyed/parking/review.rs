@@ -49,6 +49,8 @@ pub(in crate::delivery::keyed) struct ParkingSubjects<'a> {
     /// A stream without keys has nobody to make way for.
     pub(in crate::delivery::keyed) has_seen_keys: bool,
     pub(in crate::delivery::keyed) is_handing_over: bool,
+    /// Whether stuck keys may keep delivered messages in the buffer while there is space.
+    pub(in crate::delivery::keyed) is_patient: bool,
 }
 
 impl KeyParking {
@@ -131,6 +133,7 @@ impl KeyParking {
             has_tried_all: self.has_tried_all(scheduler.queues()),
             is_overtaken: subjects.window.is_overtaken(),
             is_handing_over: subjects.is_handing_over,
+            is_patient: subjects.is_patient,
             quota_share: self.quota_share,
         }
     }

@@ -1,53 +1,27 @@
-//! A record that a consumer holds is a request that is due again when its visibility timeout ends. So
-//! its key stays busy, and it can be parked and skipped like any other.
+//! A record that a consumer has received is kept like a request that backs off. So its key stays busy,
+//! and it can be parked and skipped like any other. The queue knows when it is due.
 
 use tokio::time::Instant;
 
 use super::KeyScheduler;
-use crate::{
-    delivery::keyed::{queues::RequestSize, request::KeyedRequest},
-    storage::settled::RecordId,
-};
+use crate::{delivery::keyed::record::QueuedRecord, storage::settled::RecordId};
 
 impl KeyScheduler {
-    /// Takes the oldest record whose key is free.
-    pub(in crate::delivery::keyed) fn take_oldest(&mut self, now: Instant) -> Option<KeyedRequest> {
-        let records = self.queues.take(
-            RequestSize {
-                messages: 1,
-                bytes: usize::MAX,
-                keys: 1,
-            },
-            0.0,
-            |_| false,
-        );
-        (!records.is_empty()).then(|| self.request_for(records, now))
+    /// Keeps a record that was taken from its queue at the given time.
+    pub(in crate::delivery::keyed) fn hide(&mut self, record: QueuedRecord, since: Instant) {
+        let request = self.request_for(vec![record], since);
+        self.schedule(request, self.created);
     }
 
-    /// Takes a record, if it is the first of a free key.
-    pub(in crate::delivery::keyed) fn take_ready(
-        &mut self,
-        id: RecordId,
-        now: Instant,
-    ) -> Option<KeyedRequest> {
-        let records = self.queues.take_ready(id)?;
-        Some(self.request_for(records, now))
+    pub(in crate::delivery::keyed) fn take_hidden(&mut self, id: RecordId) -> Option<QueuedRecord> {
+        self.retries.remove(&(self.created, id))?.records.pop()
     }
 
-    pub(in crate::delivery::keyed) fn hide(&mut self, request: KeyedRequest, until: Instant) {
-        self.schedule(request, until);
-    }
-
-    pub(in crate::delivery::keyed) fn take_hidden(
-        &mut self,
-        id: RecordId,
-        until: Instant,
-    ) -> Option<KeyedRequest> {
-        self.retries.remove(&(until, id))
-    }
-
-    /// Returns the hidden records by when they become visible, including those that already are.
-    pub(in crate::delivery::keyed) fn hidden(&self) -> impl Iterator<Item = (Instant, RecordId)> {
-        self.retries.keys().copied()
+    /// Drops the message of such a record from memory, if it can be loaded again.
+    pub(in crate::delivery::keyed) fn unload_hidden(&mut self, id: RecordId) {
+        if let Some(request) = self.retries.get_mut(&(self.created, id)) {
+            self.queues.unload(&mut request.records[0]);
+            self.queues.shrink(request.first().key);
+        }
     }
 }

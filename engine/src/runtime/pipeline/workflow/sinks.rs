@@ -1,8 +1,8 @@
 //! The lag and flow of a running workflow's sinks, and their manual controls.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, sync::atomic::Ordering, time::Duration};
 
-use hermod_sdk::Text;
+use hermod_sdk::{Text, internal::QueueSettings};
 use hermod_wal::Log;
 
 use super::Workflow;
@@ -136,14 +136,36 @@ impl Workflow {
         name: &str,
         request: QueueRequest,
     ) -> Result<QueueResponse, QueueError> {
-        let index = self
-            .shared
-            .plan
-            .sinks
-            .iter()
-            .position(|sink| sink.factory.queue().is_some_and(|queue| queue.name == name))
-            .ok_or(QueueError::Unavailable)?;
+        let (index, settings) = self.find_queue(name).ok_or(QueueError::Unavailable)?;
+        if matches!(request, QueueRequest::Purge) {
+            if !settings.allows_purge {
+                return Err(QueueError::PurgeNotAllowed);
+            }
+            let sink = &self.shared.plan.sinks[index].id;
+            let skipped = self.skip_sink_durably(sink, self.next_seq()).await;
+            skipped.map_err(|_| QueueError::Unavailable)?;
+            tracing::info!(workflow = %self.id(), %sink, "a consumer has purged a queue");
+        }
         self.shared.flows[index].call_queue(request).await
+    }
+
+    /// Returns whether the run has failed, and its queues went on for a while or still do.
+    #[doc(hidden)]
+    pub fn has_lingered(&self) -> bool {
+        self.shared.has_lingered.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether the run has failed, and its queues still go on.
+    #[doc(hidden)]
+    pub fn is_lingering(&self) -> bool {
+        self.has_lingered() && self.is_live()
+    }
+
+    fn find_queue(&self, name: &str) -> Option<(usize, QueueSettings)> {
+        let mut sinks = self.shared.plan.sinks.iter().enumerate();
+        sinks.find_map(|(index, sink)| {
+            Some((index, sink.factory.queue().filter(|it| it.name == name)?))
+        })
     }
 
     fn find_flow(&self, sink: &str) -> Option<&FlowControl> {

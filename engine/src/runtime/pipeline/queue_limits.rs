@@ -1,0 +1,271 @@
+//! Drops the oldest messages of a queue that has `max_age_ms` or `max_backlog_bytes`, so that absent
+//! workers cannot fill the workflow's quota (I13). It is a skip, and is counted as one too (I3).
+
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+
+use hermod_sdk::{Text, internal::QueueSettings};
+use hermod_wal::{LogReadError, LogReadLimit, ReadVisibility, Seq};
+use tokio::time::sleep;
+
+use super::PipelineShared;
+use crate::{
+    buffer::{
+        FileBuffer, WorkflowBuffer,
+        checkpoint::Checkpointer,
+        parking::{ParkedReadError, ParkedStream},
+        seek,
+    },
+    observe::metrics::EngineMetrics,
+    primitives::{clock, stop::StopReason},
+    storage::parked,
+};
+
+const INTERVAL: Duration = Duration::from_millis(100);
+
+/// Messages are dropped for their age at every this many checks, because each drop is a write.
+const CHECKS_PER_AGE_CHECK: u64 = 10;
+
+/// The backlog is measured and dropped in about this many portions.
+const PORTIONS: u64 = 64;
+
+/// The most that is read at once (I9).
+const READ_BYTES: usize = 4 << 20;
+const READ_RECORDS: usize = 4096;
+
+/// Runs until the future is dropped.
+pub(super) async fn enforce(
+    shared: Arc<PipelineShared>,
+    index: usize,
+    settings: QueueSettings,
+    checkpoint: Arc<Checkpointer>,
+    metrics: EngineMetrics,
+) -> Result<(), StopReason> {
+    let WorkflowBuffer::File(buffer) = &shared.buffer else {
+        return Ok(());
+    };
+    let sink = shared.plan.sinks[index].id.clone();
+    let labels = [&*shared.plan.id, &*sink];
+    let skipped = metrics.sink_skipped.with_label_values(&labels);
+    let dropped = metrics.queue_dropped.with_label_values(&labels);
+    let meter = Arc::new(Mutex::new(BacklogMeter {
+        buffer: buffer.clone(),
+        sink: sink.clone(),
+        bytes_max: settings.max_backlog_bytes,
+        portions: VecDeque::new(),
+    }));
+
+    for check in 0_u64.. {
+        sleep(INTERVAL).await;
+        let max_age = (settings.max_age).filter(|_| check.is_multiple_of(CHECKS_PER_AGE_CHECK));
+        if max_age.is_none() && settings.max_backlog_bytes.is_none() {
+            continue;
+        }
+        let Some(estimate) = measure(&shared, index, &meter, max_age).await? else {
+            continue;
+        };
+
+        // Until a checkpoint, the parked streams still have what is deleted.
+        match checkpoint.write().await {
+            Ok(()) | Err(StopReason::Full { .. }) => {}
+            Err(reason) => return Err(reason),
+        }
+        let Some(until) = measure(&shared, index, &meter, max_age)
+            .await?
+            .min(Some(estimate))
+        else {
+            continue;
+        };
+
+        let skipped_before = skipped.get();
+        shared.flows[index].skip(until);
+        shared.progress.wait_until_caught_up(index, || until).await;
+        let messages = skipped.get() - skipped_before;
+        if messages > 0 {
+            dropped.inc_by(messages);
+            shared.flows[index].record_drop(messages);
+            tracing::warn!(
+                name: "queue dropped messages",
+                workflow = %shared.plan.id, %sink, messages,
+                "a queue has dropped messages that exceeded its `max_age_ms` or `max_backlog_bytes`"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Returns the sequence number below which messages must go, if any must.
+async fn measure(
+    shared: &PipelineShared,
+    index: usize,
+    meter: &Arc<Mutex<BacklogMeter>>,
+    max_age: Option<Duration>,
+) -> Result<Option<u64>, ParkedReadError> {
+    let backlog = QueueBacklog {
+        oldest: shared.progress.mark_of(index).next,
+        cursor: shared.progress.cursors()[index],
+        expired_before_ms: max_age.map(|age| clock::now_ms() - age.as_millis() as i64),
+    };
+    if backlog.oldest == shared.buffer.bounds().1 {
+        return Ok(None);
+    }
+
+    let meter = meter.clone();
+    let until = tokio::task::spawn_blocking(move || {
+        let mut meter = meter.lock().unwrap_or_else(PoisonError::into_inner);
+        meter.end_of_excess(backlog)
+    });
+    Ok(until.await??.filter(|until| *until > backlog.oldest))
+}
+
+#[derive(Clone, Copy)]
+struct QueueBacklog {
+    /// The oldest message that is not deleted. It is before the cursor if it is parked.
+    oldest: u64,
+    cursor: u64,
+    expired_before_ms: Option<i64>,
+}
+
+/// Measures how much of the log a queue keeps in use. Every method blocks on disk I/O.
+struct BacklogMeter {
+    buffer: Arc<FileBuffer>,
+    sink: Text,
+    bytes_max: Option<u64>,
+    /// The messages from the cursor on that have been measured.
+    portions: VecDeque<Portion>,
+}
+
+struct Portion {
+    start: u64,
+    end: u64,
+    bytes: u64,
+}
+
+impl BacklogMeter {
+    fn end_of_excess(&mut self, backlog: QueueBacklog) -> Result<Option<u64>, ParkedReadError> {
+        let log = self.buffer.log().clone();
+        let mut streams = Vec::new();
+        if backlog.oldest < backlog.cursor {
+            streams = parked::streams(&log, self.buffer.name());
+            streams
+                .retain(|it| *self.buffer.renames().of_parked(parked::sink_of(it)) == *self.sink);
+        }
+        let mut parked_bytes: u64 = streams.iter().map(|stream| stream.bytes).sum();
+        let mut excess = self.excess_bytes(backlog.cursor, parked_bytes);
+        // What is parked ahead of the cursor is still in the buffer, and must not count twice.
+        for info in streams.iter().filter(|_| excess > 0).collect::<Vec<_>>() {
+            let passed =
+                ParkedStream::new(&log, info).partition_point(|seq| seq < backlog.cursor)?;
+            let ahead = info.next.0.saturating_sub(passed);
+            let bytes = (info.bytes / (info.next.0 - info.first.0).max(1) * ahead).min(info.bytes);
+            parked_bytes -= bytes;
+            excess = excess.saturating_sub(bytes);
+        }
+
+        let (first, end) = self.buffer.bounds();
+        let mut until = backlog.expired_before_ms.and_then(|time| {
+            let seqs = first.max(backlog.oldest)..end;
+            seek::end_of_older(&log, self.buffer.stream_id(), seqs, time)
+        });
+
+        if excess > parked_bytes {
+            excess -= parked_bytes;
+            let last = self.portions.iter().find(|portion| {
+                excess = excess.saturating_sub(portion.bytes);
+                excess == 0
+            });
+            until = until.max(last.map(|portion| portion.end));
+        } else if excess > 0 || backlog.expired_before_ms.is_some() {
+            let streams = streams
+                .iter()
+                .map(|it| (ParkedStream::new(&log, it), it.first.0));
+            until = until.max(end_of_parked_excess(streams.collect(), backlog, excess)?);
+        }
+        Ok(until)
+    }
+
+    fn excess_bytes(&mut self, cursor: u64, parked_bytes: u64) -> u64 {
+        let log = self.buffer.log();
+        let stream = self.buffer.stream_id();
+        let stored_bytes = log.stream_bytes(stream).unwrap_or(0) + parked_bytes;
+        let Some(bytes_max) = self.bytes_max.filter(|limit| stored_bytes > *limit) else {
+            return 0;
+        };
+
+        // Other sinks and `keep` hold messages too, so those of this queue must be counted.
+        self.portions.retain(|portion| portion.start >= cursor);
+        let limit = LogReadLimit {
+            records: READ_RECORDS,
+            bytes: READ_BYTES.min((bytes_max / PORTIONS) as usize),
+        };
+        let mut next = self.portions.back().map_or(cursor, |last| last.end);
+        loop {
+            let records = match log.read(stream, Seq(next), limit, ReadVisibility::Durable) {
+                Ok(records) if !records.is_empty() => records,
+                Err(LogReadError::Damaged { to: first, .. } | LogReadError::Trimmed { first }) => {
+                    next = first.0;
+                    continue;
+                }
+                // The queue itself reports a log that cannot be read.
+                Ok(_) | Err(_) => break,
+            };
+            let start = next;
+            next += records.len() as u64;
+            let bytes: usize = records.iter().map(|record| record.payload.len()).sum();
+            match self.portions.back_mut() {
+                Some(last) if last.bytes + bytes as u64 <= limit.bytes as u64 => {
+                    last.end = next;
+                    last.bytes += bytes as u64;
+                }
+                _ => self.portions.push_back(Portion {
+                    start,
+                    end: next,
+                    bytes: bytes as u64,
+                }),
+            }
+        }
+
+        let buffered_bytes: u64 = self.portions.iter().map(|portion| portion.bytes).sum();
+        (buffered_bytes + parked_bytes).saturating_sub(bytes_max)
+    }
+}
+
+/// Looks at the oldest parked records, given each stream with its first position.
+fn end_of_parked_excess(
+    streams: Vec<(ParkedStream, u64)>,
+    backlog: QueueBacklog,
+    mut excess: u64,
+) -> Result<Option<u64>, ParkedReadError> {
+    let limit = LogReadLimit {
+        records: READ_RECORDS,
+        bytes: READ_BYTES / streams.len().max(1),
+    };
+    let mut oldest = Vec::new();
+    // Beyond this, some stream may have records that were not read.
+    let mut horizon = backlog.cursor;
+    for (stream, first) in streams {
+        let Some((position, records)) = stream.read_undamaged(first, limit)? else {
+            continue;
+        };
+        if position + (records.len() as u64) < stream.positions().end {
+            horizon = horizon.min(records.last().map_or(0, |last| last.seq + 1));
+        }
+        oldest.extend(records);
+    }
+    oldest.retain(|record| record.seq < horizon);
+    oldest.sort_unstable_by_key(|record| record.seq);
+
+    let mut until = None;
+    for record in oldest {
+        let is_expired =
+            record.replay_of.is_none() && Some(record.ingest_time_ms()) < backlog.expired_before_ms;
+        if excess > 0 || is_expired {
+            until = Some(record.seq + 1);
+        }
+        excess = excess.saturating_sub(record.size() as u64);
+    }
+    Ok(until)
+}
