@@ -1,5 +1,6 @@
 //! Consumers that work off a backlog from a `queue` sink, and how soon a waiting one gets a message.
 
+mod consumer;
 mod references;
 
 use std::{
@@ -9,10 +10,11 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use http::{HeaderName, Method, StatusCode};
-use serde_json::{Value, json};
+use http::{Method, StatusCode};
+use serde_json::json;
 use tokio::task::JoinSet;
 
+use self::consumer::QueueConsumer;
 use crate::{
     binary,
     case::{BenchCase, median, p99},
@@ -31,6 +33,7 @@ const SECRET: &str = "the-secret-of-the-bench";
 const KEYS: usize = 1_000;
 const CONSUMERS: usize = 16;
 const BATCH: usize = 10;
+const UNCONFIRMED: &str = "jetstream-unconfirmed";
 const LATENCY_SAMPLES: usize = 200;
 const LATENCY_LIMIT_MS: f64 = 10.0;
 
@@ -47,21 +50,14 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
             runtime.block_on(measure(options, report, [workload, latency], nodes))?;
         }
     }
+    if options.is_selected("postponed") {
+        runtime.block_on(measure_postponed(options, report))?;
+    }
     Ok(())
 }
 
-async fn measure(
-    options: &BenchOptions,
-    report: &mut BenchReport,
-    [workload, latency]: [&'static str; 2],
-    nodes: usize,
-) -> anyhow::Result<()> {
-    let Some(jetstream) = JetStream::start(report.fresh_dir()?)? else {
-        return Ok(());
-    };
-    let rabbitmq = (nodes == 1).then(references::QuorumQueue::start).flatten();
-    let count: usize = options.pick(8_000, 80_000);
-
+/// Starts a workflow with a queue, and returns the nodes' ports too.
+async fn deploy(report: &mut BenchReport, nodes: usize) -> anyhow::Result<(Deployment, Vec<u16>)> {
     let deployment = Deployment::start(report.fresh_dir()?, &binary::find()?, nodes).await?;
     let buffer = if nodes == 1 { "file" } else { "cluster" };
     let mut bundle = api::bundle_with_sink(
@@ -77,17 +73,63 @@ async fn measure(
         .iter()
         .map(|node| node.server.port)
         .collect();
+    Ok((deployment, ports))
+}
+
+/// Compares a queue in which many messages are postponed with one in which none is.
+async fn measure_postponed(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
+    let count: usize = options.pick(8_000, 80_000);
+    let postponed: usize = options.pick(10_000, 100_000);
+    let (_plain, plain_ports) = deploy(report, 1).await?;
+    let (_deployment, ports) = deploy(report, 1).await?;
+
+    fill(ports[0], postponed, |number| KEYS + number).await?;
+    let mut consumer = QueueConsumer::open(ports[0]).await?;
+    let mut hidden: usize = 0;
+    while hidden < postponed {
+        let messages = consumer.receive(500).await?;
+        ensure!(
+            !messages.is_empty(),
+            "the queue has stopped after {hidden} messages"
+        );
+        consumer.postpone(&messages).await?;
+        hidden += messages.len();
+    }
+
+    let mut rates = BenchCase::new("postponed", "messages/s", "none-postponed");
+    for _ in 0..options.runs {
+        for (subject, ports) in [("none-postponed", &plain_ports), ("hermod", &ports)] {
+            fill(ports[0], count, |number| number % KEYS).await?;
+            rates.sample(subject, work_off(ports, count).await?);
+        }
+    }
+    report.add(&rates)
+}
+
+async fn measure(
+    options: &BenchOptions,
+    report: &mut BenchReport,
+    [workload, latency]: [&'static str; 2],
+    nodes: usize,
+) -> anyhow::Result<()> {
+    let Some(jetstream) = JetStream::start(report.fresh_dir()?)? else {
+        return Ok(());
+    };
+    let rabbitmq = (nodes == 1).then(references::QuorumQueue::start).flatten();
+    let count: usize = options.pick(8_000, 80_000);
+
+    let (_deployment, ports) = deploy(report, nodes).await?;
 
     let mut rates = BenchCase::new(workload, "messages/s", JETSTREAM);
     for _ in 0..options.runs {
-        rates.sample(
-            JETSTREAM,
-            references::pull_consumer(&jetstream, nodes, count).await?,
-        );
+        for (subject, is_confirmed) in [(JETSTREAM, true), (UNCONFIRMED, false)] {
+            let rate = references::pull_consumer(&jetstream, nodes, is_confirmed, count).await?;
+            rates.sample(subject, rate);
+        }
         if let Some(rabbitmq) = &rabbitmq {
             rates.sample("rabbitmq", rabbitmq.measure(count)?);
         }
-        fill(ports[0], count).await?;
+        fill(ports[0], count, |number| number % KEYS).await?;
         rates.sample("hermod", work_off(&ports, count).await?);
     }
     report.add(&rates)?;
@@ -100,12 +142,8 @@ async fn measure(
     report.add(&case)
 }
 
-async fn send(connection: &mut HttpConnection, number: usize) -> anyhow::Result<()> {
-    let body = format!(
-        r#"{{"customer":{},"fill":"{}"}}"#,
-        number % KEYS,
-        "x".repeat(1000)
-    );
+async fn send(connection: &mut HttpConnection, key: usize) -> anyhow::Result<()> {
+    let body = format!(r#"{{"customer":{key},"fill":"{}"}}"#, "x".repeat(1000));
     connection
         .send(Method::POST, &api::webhook_path(QUEUE), None, body.into())
         .await?
@@ -113,7 +151,7 @@ async fn send(connection: &mut HttpConnection, number: usize) -> anyhow::Result<
         .map(drop)
 }
 
-async fn fill(port: u16, count: usize) -> anyhow::Result<()> {
+async fn fill(port: u16, count: usize, key_of: fn(usize) -> usize) -> anyhow::Result<()> {
     const SENDERS: usize = 64;
 
     let mut senders = JoinSet::new();
@@ -121,7 +159,7 @@ async fn fill(port: u16, count: usize) -> anyhow::Result<()> {
         senders.spawn(async move {
             let mut connection = HttpConnection::open(port, "").await?;
             for number in (first..count).step_by(SENDERS) {
-                send(&mut connection, number).await?;
+                send(&mut connection, key_of(number)).await?;
             }
             anyhow::Ok(())
         });
@@ -138,21 +176,21 @@ async fn work_off(ports: &[u16], count: usize) -> anyhow::Result<f64> {
     for &port in ports.iter().cycle().take(CONSUMERS) {
         let deleted = deleted.clone();
         consumers.spawn(async move {
-            let mut connection = HttpConnection::open(port, SECRET).await?;
+            let mut consumer = QueueConsumer::open(port).await?;
             let mut elapsed = Duration::ZERO;
             loop {
-                let messages = receive(&mut connection).await?;
+                let messages = consumer.receive(BATCH).await?;
                 if messages.is_empty() {
                     return Ok(elapsed);
                 }
-                delete(&mut connection, &messages).await?;
+                consumer.delete(&messages).await?;
                 elapsed = started.elapsed();
 
                 let mut deleted = deleted.lock().expect("no consumer panics");
                 ensure!(
                     messages
-                        .iter()
-                        .all(|message| deleted.insert(message["MessageId"].to_string())),
+                        .into_iter()
+                        .all(|message| deleted.insert(message.message_id)),
                     "a message came twice"
                 );
             }
@@ -182,60 +220,15 @@ async fn wake_times(ports: &[u16]) -> anyhow::Result<Vec<f64>> {
     let mut times = Vec::new();
 
     for (number, &port) in ports.iter().cycle().take(LATENCY_SAMPLES).enumerate() {
-        let mut consumer = HttpConnection::open(port, SECRET).await?;
+        let mut consumer = QueueConsumer::open(port).await?;
         let sending = async {
             tokio::time::sleep(Duration::from_millis(10)).await;
             send(&mut sender, number).await.map(|()| Instant::now())
         };
-        let (acknowledged_at, messages) = tokio::try_join!(sending, receive(&mut consumer))?;
+        let (acknowledged_at, messages) = tokio::try_join!(sending, consumer.receive(BATCH))?;
 
         times.push(acknowledged_at.elapsed().as_secs_f64() * 1000.0);
-        delete(&mut consumer, &messages).await?;
+        consumer.delete(&messages).await?;
     }
     Ok(times)
-}
-
-async fn receive(connection: &mut HttpConnection) -> anyhow::Result<Vec<Value>> {
-    let mut response = call(
-        connection,
-        "AmazonSQS.ReceiveMessage",
-        json!({"MaxNumberOfMessages": BATCH, "WaitTimeSeconds": 2}),
-    )
-    .await?;
-    Ok(response["Messages"]
-        .as_array_mut()
-        .map(std::mem::take)
-        .unwrap_or_default())
-}
-
-async fn delete(connection: &mut HttpConnection, messages: &[Value]) -> anyhow::Result<()> {
-    let entries: Value = messages.iter().map(|message| json!({"Id": message["MessageId"], "ReceiptHandle": message["ReceiptHandle"]})).collect();
-    let response = call(
-        connection,
-        "AmazonSQS.DeleteMessageBatch",
-        json!({"Entries": entries}),
-    )
-    .await?;
-    ensure!(response["Failed"] == json!([]), "{response}");
-    Ok(())
-}
-
-async fn call(
-    connection: &mut HttpConnection,
-    target: &str,
-    mut parameters: Value,
-) -> anyhow::Result<Value> {
-    parameters["QueueUrl"] = QUEUE.into();
-    let header = (HeaderName::from_static("x-amz-target"), target);
-    let response = connection
-        .send(
-            Method::POST,
-            "/api/queues",
-            Some(header),
-            serde_json::to_vec(&parameters)?.into(),
-        )
-        .await?;
-    Ok(serde_json::from_slice(
-        &response.expect(StatusCode::OK)?.body,
-    )?)
 }

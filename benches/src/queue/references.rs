@@ -1,5 +1,4 @@
-//! The same backlog in other brokers, worked off by their own tools. Neither keeps keys in order, and
-//! neither waits for an acknowledgment to be confirmed.
+//! The same backlog in other brokers, worked off by their own tools. Neither keeps keys in order.
 
 use std::process::Command;
 
@@ -10,9 +9,11 @@ use serde_json::Value;
 use super::{BATCH, CONSUMERS};
 use crate::{cluster::jetstream::JetStream, deployment::wait_for, records::RECORD_BYTES, tool};
 
+/// With `is_confirmed`, a consumer waits for the server's answer to each acknowledgment.
 pub(super) async fn pull_consumer(
     jetstream: &JetStream,
     replicas: usize,
+    is_confirmed: bool,
     count: usize,
 ) -> anyhow::Result<f64> {
     wait_for("a JetStream stream", async || {
@@ -26,7 +27,12 @@ pub(super) async fn pull_consumer(
         "bench js pub async queue --size={RECORD_BYTES} {load}"
     ))?;
 
-    let fetch = format!("bench js fetch --clients={CONSUMERS} --batch={BATCH} {load}");
+    let confirm = if is_confirmed {
+        "--doubleack"
+    } else {
+        "--no-doubleack"
+    };
+    let fetch = format!("bench js fetch --clients={CONSUMERS} --batch={BATCH} {confirm} {load}");
     let output = if replicas == 1 {
         let info: Value = serde_json::from_str(&jetstream.command("stream info queue --json")?)?;
         let url = info["cluster"]["leader"]
