@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{
     ClusterTestOptions, FaultKind, OPERATION_TIMEOUT, REGISTERS, TestedBuffer,
     client::ChaosApiClient,
-    consumers::{QUEUE, SECRET},
+    consumers::{MESSAGES_PER_KEY, QUEUE, SECRET},
     database::SinkDatabase,
     registers,
 };
@@ -85,7 +85,7 @@ fn add_queue(bundle: &mut Value) {
     for (pointer, item) in [
         (
             "/sinks",
-            json!({"id": QUEUE, "type": "queue", "config": {"name": QUEUE, "secret": SECRET}}),
+            json!({"id": QUEUE, "type": "queue", "config": {"name": QUEUE, "secret": SECRET, "messages_per_key": MESSAGES_PER_KEY}}),
         ),
         (
             "/workflow/nodes",

@@ -11,6 +11,8 @@ use crate::cluster::history::Micros;
 pub(super) struct HeldMessage {
     pub(super) key: u32,
     pub(super) n: u64,
+    /// Identifies the response, which may have several messages of a key.
+    pub(super) response: u64,
     pub(super) requested_at: Micros,
     pub(super) received_at: Micros,
     /// The earliest that its visibility timeout can end.
@@ -42,7 +44,7 @@ impl QueueReport {
         mut history: Vec<HeldMessage>,
         acknowledged: impl Iterator<Item = (u32, u64)>,
     ) -> Self {
-        history.sort_by_key(|held| held.received_at);
+        history.sort_by_key(|held| (held.received_at, held.response));
         let finished = earliest(&history, |held| held.finished_at);
         let deleted = earliest(&history, |held| held.deleted_at);
         let mut report = Self {
@@ -52,21 +54,26 @@ impl QueueReport {
         };
 
         let mut busy_until: HashMap<u32, Micros> = HashMap::new();
+        let mut latest: HashMap<u32, HeldMessage> = HashMap::new();
         for held in history {
             let id = (held.key, held.n);
             report.returned +=
                 u64::from(deleted.get(&id).is_some_and(|at| *at < held.requested_at));
 
+            let in_run = (latest.insert(held.key, held)).filter(|it| it.response == held.response);
             let previous = finished.range((held.key, 0)..id).next_back();
-            report.inversions += u64::from(previous.is_some_and(|(_, at)| held.received_at < *at));
+            let is_early = previous.is_some_and(|((_, n), at)| {
+                held.received_at < *at && in_run.is_none_or(|before| before.n != *n)
+            });
+            report.inversions += u64::from(is_early);
 
             // A response that arrives after its timeout gives no claim to the key.
             if held.received_at < held.hidden_until {
                 let until = held
                     .hidden_until
                     .min(held.finished_at.unwrap_or(Micros::MAX));
-                report.shared_keys +=
-                    u64::from(busy_until.insert(held.key, until) > Some(held.received_at));
+                let was_busy = busy_until.insert(held.key, until) > Some(held.received_at);
+                report.shared_keys += u64::from(was_busy && in_run.is_none());
             }
         }
         report
@@ -106,6 +113,7 @@ mod tests {
         HeldMessage {
             key: 0,
             n,
+            response: at,
             requested_at: at,
             received_at: at + 1,
             hidden_until: at + 50,
@@ -134,6 +142,8 @@ mod tests {
                 "queue.shared_keys",
             ),
             (vec![deleted(2, 0), deleted(1, 10)], "queue.inversions"),
+            (vec![deleted(1, 0), deleted(2, 0)], ""),
+            (vec![deleted(2, 0), deleted(1, 0)], "queue.inversions"),
         ] {
             assert_eq!(
                 QueueReport::of(history, [(0, 1), (0, 2)].into_iter())
