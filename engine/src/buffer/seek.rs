@@ -57,19 +57,6 @@ pub(crate) fn first_at(log: &Log, stream: StreamId, seqs: Range<u64>, target_ms:
     search(scan, seqs, target_ms)
 }
 
-/// Returns the sequence number after the last message that was ingested before `target_ms`. Replayed
-/// dead letters that follow it are left out, because they may have just arrived.
-pub(crate) fn end_of_older(
-    log: &Log,
-    stream: StreamId,
-    seqs: Range<u64>,
-    target_ms: i64,
-) -> Option<u64> {
-    let scan = |seqs| last_conclusive(log, stream, seqs, target_ms);
-    let newer = search(scan, seqs.clone(), target_ms);
-    last_within(scan, seqs.start..newer).map(|(seq, _)| seq + 1)
-}
-
 /// Exponential search from the start, followed by bisection. Replayed dead letters must be scanned
 /// one by one, and this visits only those near the result.
 fn search(

@@ -35,7 +35,7 @@ use std::{collections::BTreeSet, mem, sync::Arc, time::Duration};
 
 use hermod_sdk::{MessageMetadata, RequestUnit, Sink};
 use tokio::{
-    sync::watch,
+    sync::{mpsc, watch},
     time::{Instant, sleep_until},
 };
 
@@ -102,6 +102,8 @@ pub(crate) struct KeyedSetup {
     pub(crate) limits: EngineLimits,
     pub(crate) isolates_keys: bool,
     pub(crate) checkpoint: Arc<Checkpointer>,
+    /// Where a queue reports what fails the workflow, so that it can go on answering.
+    pub(crate) failures: mpsc::Sender<(&'static str, StopReason)>,
     /// Whether the source stops sending while too many of its messages are undelivered.
     pub(crate) source_awaits_delivery: bool,
 }

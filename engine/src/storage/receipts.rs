@@ -60,6 +60,11 @@ impl ReceiptRegister {
     }
 }
 
+/// Stands for the key of a record that has yet to be read again. No other record shares it.
+pub(crate) fn unknown_key(id: RecordId) -> u64 {
+    !id.seq ^ (id.part as u64).reverse_bits()
+}
+
 pub(crate) fn encode_journal(id: u64, attempts: usize) -> Vec<u8> {
     let mut bytes = Vec::new();
     put_numbers(&mut bytes, &[JOURNAL_FORMAT, id, attempts as u64]);
@@ -109,8 +114,7 @@ fn decode_list(mut bytes: &[u8]) -> Option<BTreeMap<RecordId, ReceiveState>> {
                 visible_ms: next()? as i64,
                 is_deleted: next()? != 0,
                 digest: next()? as u32,
-                // Until the record is read again, it shares its key with no other.
-                key: id.seq ^ (id.part as u64).reverse_bits(),
+                key: unknown_key(id),
                 ..ReceiveState::default()
             },
         );
@@ -131,7 +135,7 @@ mod tests {
             visible_ms: 5,
             is_deleted: true,
             digest: 6,
-            key: (1 << 62) + 300,
+            key: unknown_key(id),
             ..ReceiveState::default()
         };
         let bytes = [1, 0xac, 0x02, 2, 3, 4, 5, 1, 6];

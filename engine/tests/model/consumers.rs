@@ -1,4 +1,4 @@
-//! Consumers of a queue that are slow, crash and answer late, while the engine is killed at its limits.
+//! Consumers of a queue that are slow, crash and answer late, while the engine loses power at its limits.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,6 +15,7 @@ use hermod_engine::{
 };
 use hermod_sdk::{Message, OutputFormat, RequestUnit, Secret, internal::QueueSettings};
 use hermod_testkit::{is_long_run, sweep_seeds};
+use hermod_wal::disk::SimDisk;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use serde_json::json;
 use tokio::{
@@ -223,6 +224,7 @@ fn i4_consumers_get_each_key_in_order_until_it_is_deleted() {
         let mut scenario = scenario(keys as usize, MESSAGES, |queue| {
             queue.messages_per_key = messages_per_key;
         });
+        scenario.disk.replace(Some(SimDisk::new(seed)));
         // The first runs are those of a cluster that is being upgraded.
         let old_runs = if messages_per_key == 1 {
             rng.random_range(0..5)
@@ -527,4 +529,49 @@ fn i13_a_backlog_beyond_its_size_loses_its_oldest_messages_parked_or_not() {
             assert_eq!(seqs(&receive_exactly(workflow, 1).await), [3]);
         });
     }
+}
+
+#[test]
+fn i3_an_old_message_takes_no_younger_one_along() {
+    let scenario = scenario(4, 0, |queue| queue.max_age = Some(Duration::from_hours(1)));
+    scenario
+        .source
+        .add([1, 0, 1, 1].into_iter().enumerate().map(|(n, time_ms)| {
+            let mut message = Message::new(n.to_string(), "{}").with_key(n.to_string());
+            message.ingest_time_ms = time_ms;
+            message
+        }));
+
+    scenario.run(async |workflow| {
+        until_read(workflow, 4).await;
+        until(workflow, || workflow.flows()[0].queue.unwrap().dropped > 0).await;
+        assert_eq!(seqs(&receive_exactly(workflow, 3).await), [1, 2, 3]);
+    });
+}
+
+#[test]
+fn i8_consumers_can_empty_a_queue_that_has_filled_the_disk() {
+    let mut scenario = scenario(10, 0, |_| ());
+    scenario.limits.journal_bytes = 1;
+    let disk = SimDisk::new(1);
+    disk.set_capacity(Some(3 << 20));
+    scenario.disk.replace(Some(disk));
+    let message =
+        |n: usize| Message::new(n.to_string(), "x".repeat(20_000)).with_key((n % 10).to_string());
+
+    scenario.run(async |workflow| {
+        for n in 0..300 {
+            scenario.source.add([message(n)]);
+            sleep(SECOND).await;
+        }
+        assert!(workflow.status().next < 200);
+
+        let mut deleted = BTreeSet::new();
+        while deleted.len() < 300 {
+            let messages = receive(workflow, 10, HIDDEN, PATIENCE).await;
+            assert!(!messages.is_empty(), "{:?}", workflow.status());
+            update_all(workflow, &messages, None).await;
+            assert!(messages.iter().all(|message| deleted.insert(message.seq)));
+        }
+    });
 }

@@ -1,6 +1,7 @@
 //! Delivery to a service that is slow and fails per key, on a simulated clock and with kills.
 
 use std::{
+    cell::RefCell,
     collections::BTreeSet,
     mem,
     sync::Arc,
@@ -17,6 +18,7 @@ use hermod_sdk::{
     RequestUnit,
 };
 use hermod_testkit::{WAIT_TIMEOUT, is_long_run};
+use hermod_wal::{LogOptions, disk::SimDisk};
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use tempfile::TempDir;
 use tokio::time::sleep;
@@ -42,6 +44,8 @@ pub(super) struct KeyedScenario {
     pub(super) backlog_update: u64,
     /// What an earlier release, which may take over, cannot read.
     pub(super) forbidden: Option<GatedFormat>,
+    /// If set, the log is on this disk, which loses power at the end of each run.
+    pub(super) disk: RefCell<Option<SimDisk>>,
 }
 
 impl KeyedScenario {
@@ -67,6 +71,7 @@ impl KeyedScenario {
             limits: EngineLimits::default(),
             backlog_update: 0,
             forbidden: None,
+            disk: RefCell::default(),
         }
     }
 
@@ -93,7 +98,16 @@ impl KeyedScenario {
 
     /// Runs the workflow during `script`, then kills it. Returns what the service accepted.
     pub(super) fn run(&self, script: impl AsyncFnOnce(&Workflow)) -> Vec<usize> {
-        let log = open_log(self.dir.path());
+        let disk = self.disk.borrow().clone();
+        let log = disk.as_ref().map_or_else(
+            || open_log(self.dir.path()),
+            |disk| {
+                let mut options = LogOptions::new(self.dir.path());
+                options.segment_bytes = 256 << 10;
+                options.reserve_bytes = 256 << 10;
+                disk.open_log(options).unwrap()
+            },
+        );
         runtime().block_on(with_ticking_clock(async {
             let engine = limits::engine(&log, self.limits);
             if let Some(forbidden) = self.forbidden {
@@ -105,6 +119,8 @@ impl KeyedScenario {
             };
             hermod_engine::internal::give_orders(&engine, "w", orders);
             script(&engine.start(self.plan.clone()).await.unwrap()).await;
+            self.disk
+                .replace(disk.map(|disk| disk.crash(disk.counts().steps)));
         }));
         log.close().unwrap();
 

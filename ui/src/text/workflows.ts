@@ -324,6 +324,7 @@ export const workflowText = {
     deliveredSince: (time: string) => `Delivered since ${time}`,
     state: "State",
     queueDepth: (waiting: string, inFlight: string) => `${waiting} waiting, ${inFlight} in flight`,
+    queueDropped: (messages: string) => `${messages} dropped for their age or the backlog's size`,
     catchingUp: (left: string) => `Catching up, about ${left} left`,
   },
   graph: {

@@ -22,7 +22,8 @@ use tokio::{
 };
 
 use self::{
-    attempts::AttemptTable, journal::QueueJournal, receipt::ReceiptIssuer, receiving::WaitingPoll,
+    attempts::AttemptTable, edits::EditComparison, journal::QueueJournal, receipt::ReceiptIssuer,
+    receiving::WaitingPoll,
 };
 use super::{KeyedDelivery, feed::FeedRequests, is_stop, queues::QueueBlockage, record::KEYLESS};
 use crate::{
@@ -54,11 +55,12 @@ pub(super) struct ConsumerQueue {
     polls: VecDeque<WaitingPoll>,
     /// Repeats take turns with first attempts, so that neither can starve the other.
     prefers_repeat: bool,
-    /// The latest version of the steps that was compared with the earlier ones.
-    compared_version: Option<u64>,
+    edit: EditComparison,
     /// When to look for attempts whose records will never be read.
     sweep_at: Instant,
     deleted_at: Instant,
+    /// Whether it has come to a message that fails the workflow.
+    has_failed: bool,
 }
 
 impl ConsumerQueue {
@@ -67,6 +69,7 @@ impl ConsumerQueue {
         settings: QueueSettings,
     ) -> Result<Self, StopReason> {
         let now = Instant::now();
+        let journal = QueueJournal::new(&keyed.delivery, &keyed.setup)?;
         let states = mem::take(&mut keyed.setup.attempts.states);
         keyed.window.take_changes();
 
@@ -74,12 +77,13 @@ impl ConsumerQueue {
             settings,
             issuer: ReceiptIssuer::new(&keyed.delivery.target.context),
             attempts: AttemptTable::restore(states, now),
-            journal: QueueJournal::new(keyed.delivery.clone(), &keyed.setup)?,
+            journal,
             polls: VecDeque::new(),
             prefers_repeat: true,
-            compared_version: None,
+            edit: EditComparison::default(),
             sweep_at: now,
             deleted_at: now,
+            has_failed: false,
             keyed,
         })
     }
@@ -101,11 +105,10 @@ impl ConsumerQueue {
             self.publish_status();
 
             let stop_at = self.stop_at(*drain.borrow_and_update());
-            let has_ended = self.keyed.end_input().await;
-            if stop_at.is_some_and(|at| at <= now) || !matches!(has_ended, Ok(false)) {
-                // The last deletes are confirmed even if what follows them fails the workflow.
-                let finished = self.finish().await;
-                return has_ended.and(finished);
+            if stop_at.is_some_and(|at| at <= now) || self.end_input().await? {
+                self.finish_commits().await?;
+                self.journal.close(&self.attempts);
+                return Ok(());
             }
 
             let wake_at = (self.polls.iter().map(|poll| poll.deadline))
@@ -115,7 +118,7 @@ impl ConsumerQueue {
                 .chain(stop_at)
                 .chain(self.keyed.next_review())
                 .min();
-            let expects_more = self.keyed.expects_more();
+            let expects_more = self.keyed.expects_more() && !self.has_failed;
             tokio::select! {
                 1.. = inbox.recv_many(&mut calls, CALLS_MAX) => self.accept(mem::take(&mut calls)),
                 Some(unseen) = self.journal.next_outcome() => self.take_back(&unseen?),
@@ -124,6 +127,7 @@ impl ConsumerQueue {
                 Ok(()) = self.keyed.earlier_keys.changed(), if self.keyed.parking.has_earlier_keys() => self.keyed.hold_earlier_keys(),
                 Ok(()) = controls.changed() => {}
                 Ok(()) = drain.changed() => {}
+                () = tokio::task::yield_now(), if self.edit.is_due(&self.keyed) => {}
                 () = sleep_until(wake_at.unwrap_or(now)), if wake_at.is_some() => {}
             }
         }
@@ -135,7 +139,7 @@ impl ConsumerQueue {
         queues.resize_beyond(self.attempts.len());
         self.keyed.load().await?;
         self.skip_requested().await?;
-        self.pass_edit().await?;
+        self.edit.advance(&mut self.keyed).await?;
         self.keyed.review(self.is_patient(now), now).await?;
 
         self.attempts.expire(now);
@@ -155,8 +159,8 @@ impl ConsumerQueue {
             match request {
                 QueueRequest::Receive(options) => self.add_poll(options, reply),
                 QueueRequest::Update(updates) => self.update(&updates, reply),
-                // The workflow has begun the skip, which the next turn carries out.
-                QueueRequest::Purge => self.journal.answer(reply, QueueResponse::Purge),
+                // The workflow answers it, because a skip needs no running queue.
+                QueueRequest::Purge => {}
                 QueueRequest::Describe => {
                     let delivery = &self.keyed.delivery;
                     let in_flight = self.attempts.in_flight() as u64;
@@ -179,21 +183,25 @@ impl ConsumerQueue {
             .await
     }
 
-    async fn finish(&mut self) -> Result<(), StopReason> {
+    /// Returns whether all messages are deleted and no more will come. If the next one fails the
+    /// workflow, the queue stays, and is empty.
+    async fn end_input(&mut self) -> Result<bool, StopReason> {
+        match self.keyed.end_input().await {
+            Ok(has_ended) => return Ok(has_ended),
+            Err(reason) => {
+                self.has_failed = true;
+                self.finish_commits().await?;
+                // One failure is enough: if the channel is full, the workflow is already stopping.
+                drop(self.keyed.setup.failures.try_send(("delivery", reason)));
+            }
+        }
+        Ok(false)
+    }
+
+    async fn finish_commits(&mut self) -> Result<(), StopReason> {
         while let Some(unseen) = self.journal.next_outcome().await {
             self.take_back(&unseen?);
             self.commit().await?;
-        }
-        self.journal.close(&self.attempts);
-        Ok(())
-    }
-
-    async fn pass_edit(&mut self) -> Result<(), StopReason> {
-        while let Some(version) = self.keyed.scheduler.queues().waiting_version()
-            && self.compared_version.replace(version) != Some(version)
-            && Box::pin(edits::keeps_keys(&mut self.keyed, version)).await?
-        {
-            self.keyed.scheduler.queues_mut().continue_with(version);
         }
         Ok(())
     }

@@ -11,6 +11,9 @@ use crate::{
     primitives::{panics, stop::StopReason, tasks::TaskGroup},
 };
 
+pub(super) const CHECKPOINT_TASK: &str = "checkpoint";
+pub(super) const REPLICA_TASK: &str = "replica";
+
 impl Pipeline {
     pub(super) fn start_components(&self) -> PipelineComponents {
         if self.checkpoint.has_source_ended() {
@@ -40,11 +43,11 @@ impl Pipeline {
             self.spawn_component(&tasks, "dead-letter replay", &failure_tx, replayer.run());
         }
         let checkpoint = self.checkpoint.clone();
-        self.spawn_component(&tasks, "checkpoint", &failure_tx, async move {
+        self.spawn_component(&tasks, CHECKPOINT_TASK, &failure_tx, async move {
             checkpoint.run().await
         });
         let checkpoint = self.checkpoint.clone();
-        self.spawn_component(&tasks, "replica", &failure_tx, async move {
+        self.spawn_component(&tasks, REPLICA_TASK, &failure_tx, async move {
             checkpoint.replicate().await
         });
         if !self.is_draining_orphan() {

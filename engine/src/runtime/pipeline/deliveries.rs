@@ -109,7 +109,7 @@ impl Pipeline {
         let plan = &self.shared.plan;
         let sink = &plan.sinks[index];
         if let Some(lanes) = plan.lanes_of(sink) {
-            let setup = Box::new(self.keyed_setup(index, lanes.count));
+            let setup = Box::new(self.keyed_setup(index, lanes.count, failure_tx));
             return FeedConsumer::Keyed(delivery, setup, plan.options_of(&sink.id));
         }
         if self.operator_at(index).is_none() {
@@ -125,7 +125,12 @@ impl Pipeline {
         FeedConsumer::ReadAhead(Box::new(reader))
     }
 
-    fn keyed_setup(&self, index: usize, requests_max: usize) -> KeyedSetup {
+    fn keyed_setup(
+        &self,
+        index: usize,
+        requests_max: usize,
+        failure_tx: &mpsc::Sender<(&'static str, StopReason)>,
+    ) -> KeyedSetup {
         let plan = &self.shared.plan;
         let is_local = !plan.options.buffer_location.is_remote();
         let redelivers = self
@@ -135,6 +140,7 @@ impl Pipeline {
 
         KeyedSetup {
             requests_max,
+            failures: failure_tx.clone(),
             checkpoint: self.checkpoint.clone(),
             key_settings: plan.options.key_settings,
             key_history: self.key_history.clone(),

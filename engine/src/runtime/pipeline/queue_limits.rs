@@ -3,12 +3,16 @@
 
 use std::{
     collections::VecDeque,
+    mem,
+    ops::Range,
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
 use hermod_sdk::{Text, internal::QueueSettings};
-use hermod_wal::{LogReadError, LogReadLimit, ReadVisibility, Seq};
+use hermod_wal::{
+    Log, LogReadError, LogReadLimit, LogStreamInfo, LogStreamRecord, ReadVisibility, Seq,
+};
 use tokio::time::sleep;
 
 use super::PipelineShared;
@@ -17,11 +21,10 @@ use crate::{
         FileBuffer, WorkflowBuffer,
         checkpoint::Checkpointer,
         parking::{ParkedReadError, ParkedStream},
-        seek,
     },
     observe::metrics::EngineMetrics,
     primitives::{clock, stop::StopReason},
-    storage::parked,
+    storage::{envelope, parked},
 };
 
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -56,11 +59,14 @@ pub(super) async fn enforce(
         sink: sink.clone(),
         bytes_max: settings.max_backlog_bytes,
         portions: VecDeque::new(),
+        aged: 0..0,
     }));
 
+    let mut has_more = false;
     for check in 0_u64.. {
         sleep(INTERVAL).await;
-        let max_age = (settings.max_age).filter(|_| check.is_multiple_of(CHECKS_PER_AGE_CHECK));
+        let checks_age = mem::take(&mut has_more) || check.is_multiple_of(CHECKS_PER_AGE_CHECK);
+        let max_age = settings.max_age.filter(|_| checks_age);
         if max_age.is_none() && settings.max_backlog_bytes.is_none() {
             continue;
         }
@@ -84,6 +90,7 @@ pub(super) async fn enforce(
         shared.flows[index].skip(until);
         shared.progress.wait_until_caught_up(index, || until).await;
         let messages = skipped.get() - skipped_before;
+        has_more = shared.progress.parked_records(index) > 0;
         if messages > 0 {
             dropped.inc_by(messages);
             shared.flows[index].record_drop(messages);
@@ -136,6 +143,9 @@ struct BacklogMeter {
     bytes_max: Option<u64>,
     /// The messages from the cursor on that have been measured.
     portions: VecDeque<Portion>,
+    /// All messages below its end are known to be old. Those in it are replayed dead letters, which may
+    /// have just arrived. They are dropped only together with a later message.
+    aged: Range<u64>,
 }
 
 struct Portion {
@@ -156,35 +166,72 @@ impl BacklogMeter {
         let mut parked_bytes: u64 = streams.iter().map(|stream| stream.bytes).sum();
         let mut excess = self.excess_bytes(backlog.cursor, parked_bytes);
         // What is parked ahead of the cursor is still in the buffer, and must not count twice.
-        for info in streams.iter().filter(|_| excess > 0).collect::<Vec<_>>() {
-            let passed =
-                ParkedStream::new(&log, info).partition_point(|seq| seq < backlog.cursor)?;
-            let ahead = info.next.0.saturating_sub(passed);
-            let bytes = (info.bytes / (info.next.0 - info.first.0).max(1) * ahead).min(info.bytes);
-            parked_bytes -= bytes;
-            excess = excess.saturating_sub(bytes);
+        for info in &streams {
+            if excess > 0 {
+                let bytes = bytes_ahead(&log, info, backlog.cursor)?;
+                parked_bytes -= bytes;
+                excess = excess.saturating_sub(bytes);
+            }
         }
 
-        let (first, end) = self.buffer.bounds();
-        let mut until = backlog.expired_before_ms.and_then(|time| {
-            let seqs = first.max(backlog.oldest)..end;
-            seek::end_of_older(&log, self.buffer.stream_id(), seqs, time)
-        });
-
+        let mut until = None;
+        let mut expired_before_ms = backlog.expired_before_ms;
         if excess > parked_bytes {
             excess -= parked_bytes;
             let last = self.portions.iter().find(|portion| {
                 excess = excess.saturating_sub(portion.bytes);
                 excess == 0
             });
-            until = until.max(last.map(|portion| portion.end));
-        } else if excess > 0 || backlog.expired_before_ms.is_some() {
+            return Ok(last.map(|portion| portion.end));
+        }
+        if excess > 0 || expired_before_ms.is_some() {
             let streams = streams
                 .iter()
                 .map(|it| (ParkedStream::new(&log, it), it.first.0));
-            until = until.max(end_of_parked_excess(streams.collect(), backlog, excess)?);
+            let parked = ParkedExcess::find(streams.collect(), backlog, excess)?;
+            until = parked.until;
+            expired_before_ms.take_if(|_| !parked.are_all_old);
         }
-        Ok(until)
+        Ok(until.max(expired_before_ms.map(|time| self.end_of_expired(backlog.cursor, time))))
+    }
+
+    /// Stops at the first message that is young enough. Later ones may be older, if a step has held them.
+    fn end_of_expired(&mut self, cursor: u64, before_ms: i64) -> u64 {
+        let limit = LogReadLimit {
+            records: 64,
+            bytes: READ_BYTES,
+        };
+        self.aged.end = self.aged.end.max(cursor);
+        loop {
+            let records = self.read(self.aged.end, limit);
+            if records.is_empty() {
+                return self.aged.start;
+            }
+
+            for record in records {
+                let ingested = envelope::read_ingest_time(&record.payload);
+                if ingested.is_some_and(|time| time.ms >= before_ms) {
+                    return self.aged.start;
+                }
+                self.aged.end = record.seq.0 + 1;
+                if ingested.is_some_and(|time| !time.is_replayed) {
+                    self.aged.start = self.aged.end;
+                }
+            }
+        }
+    }
+
+    /// Reads the next messages that are still there. The queue itself reports a log that fails.
+    fn read(&self, mut from: u64, limit: LogReadLimit) -> Vec<LogStreamRecord> {
+        let stream = self.buffer.stream_id();
+        loop {
+            match (self.buffer.log()).read(stream, Seq(from), limit, ReadVisibility::Durable) {
+                Err(LogReadError::Damaged { to: first, .. } | LogReadError::Trimmed { first }) => {
+                    from = first.0;
+                }
+                records => return records.unwrap_or_default(),
+            }
+        }
     }
 
     fn excess_bytes(&mut self, cursor: u64, parked_bytes: u64) -> u64 {
@@ -203,17 +250,9 @@ impl BacklogMeter {
         };
         let mut next = self.portions.back().map_or(cursor, |last| last.end);
         loop {
-            let records = match log.read(stream, Seq(next), limit, ReadVisibility::Durable) {
-                Ok(records) if !records.is_empty() => records,
-                Err(LogReadError::Damaged { to: first, .. } | LogReadError::Trimmed { first }) => {
-                    next = first.0;
-                    continue;
-                }
-                // The queue itself reports a log that cannot be read.
-                Ok(_) | Err(_) => break,
-            };
-            let start = next;
-            next += records.len() as u64;
+            let records = self.read(next, limit);
+            let Some(last) = records.last() else { break };
+            let start = mem::replace(&mut next, last.seq.0 + 1);
             let bytes: usize = records.iter().map(|record| record.payload.len()).sum();
             match self.portions.back_mut() {
                 Some(last) if last.bytes + bytes as u64 <= limit.bytes as u64 => {
@@ -233,39 +272,65 @@ impl BacklogMeter {
     }
 }
 
-/// Looks at the oldest parked records, given each stream with its first position.
-fn end_of_parked_excess(
-    streams: Vec<(ParkedStream, u64)>,
-    backlog: QueueBacklog,
-    mut excess: u64,
-) -> Result<Option<u64>, ParkedReadError> {
-    let limit = LogReadLimit {
-        records: READ_RECORDS,
-        bytes: READ_BYTES / streams.len().max(1),
-    };
-    let mut oldest = Vec::new();
-    // Beyond this, some stream may have records that were not read.
-    let mut horizon = backlog.cursor;
-    for (stream, first) in streams {
-        let Some((position, records)) = stream.read_undamaged(first, limit)? else {
-            continue;
-        };
-        if position + (records.len() as u64) < stream.positions().end {
-            horizon = horizon.min(records.last().map_or(0, |last| last.seq + 1));
-        }
-        oldest.extend(records);
-    }
-    oldest.retain(|record| record.seq < horizon);
-    oldest.sort_unstable_by_key(|record| record.seq);
+/// Returns about how much of a stream of parked records the cursor has not passed.
+fn bytes_ahead(log: &Log, info: &LogStreamInfo, cursor: u64) -> Result<u64, ParkedReadError> {
+    let durable = log.bounds(info.id).map_or(0, |bounds| bounds.durable.0);
+    let passed = ParkedStream::new(log, info).partition_point(|seq| seq < cursor)?;
+    let ahead = info.next.0.saturating_sub(passed.min(durable));
+    let records = (info.next.0 - info.first.0).max(1);
+    Ok((info.bytes / records * ahead).min(info.bytes))
+}
 
-    let mut until = None;
-    for record in oldest {
-        let is_expired =
-            record.replay_of.is_none() && Some(record.ingest_time_ms()) < backlog.expired_before_ms;
-        if excess > 0 || is_expired {
-            until = Some(record.seq + 1);
+/// The parked records that must go.
+struct ParkedExcess {
+    until: Option<u64>,
+    /// Whether none is young enough to keep later messages from expiring.
+    are_all_old: bool,
+}
+
+impl ParkedExcess {
+    /// Looks at the oldest parked records, given each stream with its first position.
+    fn find(
+        streams: Vec<(ParkedStream, u64)>,
+        backlog: QueueBacklog,
+        mut excess: u64,
+    ) -> Result<Self, ParkedReadError> {
+        let limit = LogReadLimit {
+            records: READ_RECORDS,
+            bytes: READ_BYTES / streams.len().max(1),
+        };
+        let mut oldest = Vec::new();
+        // Beyond this, some stream may have records that were not read.
+        let mut horizon = backlog.cursor;
+        for (stream, first) in streams {
+            let Some((position, records)) = stream.read_undamaged(first, limit)? else {
+                continue;
+            };
+            if position + (records.len() as u64) < stream.positions().end {
+                horizon = horizon.min(records.last().map_or(0, |last| last.seq + 1));
+            }
+            oldest.extend(records);
         }
-        excess = excess.saturating_sub(record.size() as u64);
+        oldest.retain(|record| record.seq < horizon);
+        oldest.sort_unstable_by_key(|record| record.seq);
+
+        let mut until = None;
+        for record in oldest {
+            let is_old = Some(record.ingest_time_ms()) < backlog.expired_before_ms;
+            if excess == 0 && !is_old {
+                return Ok(Self {
+                    until,
+                    are_all_old: false,
+                });
+            }
+            if excess > 0 || record.replay_of.is_none() {
+                until = Some(record.seq + 1);
+            }
+            excess = excess.saturating_sub(record.size() as u64);
+        }
+        Ok(Self {
+            until,
+            are_all_old: horizon == backlog.cursor,
+        })
     }
-    Ok(until)
 }

@@ -5,7 +5,11 @@ use std::{sync::atomic::Ordering, time::Duration};
 use hermod_sdk::ErrorPolicy;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Pipeline, PipelineComponents, fault_of};
+use super::{
+    Pipeline, PipelineComponents,
+    components::{CHECKPOINT_TASK, REPLICA_TASK},
+    fault_of,
+};
 use crate::{
     delivery::probes::drain_requested,
     ingest::source_reader,
@@ -226,20 +230,16 @@ impl Pipeline {
         }
     }
 
-    /// I13: lets the queues hand out what they have, although something else has failed the workflow.
+    /// I13: lets the queues hand out what they have, although the workflow has failed.
     async fn linger(&self, components: &mut PipelineComponents, stop: &StopReason) {
         let shared = &self.shared;
-        let end = shared.buffer.bounds().1;
-        let has_messages = (shared.plan.sinks.iter().enumerate()).any(|(index, sink)| {
-            sink.factory.queue().is_some()
-                && !shared.flows[index].has_queue_ended()
-                && shared.progress.unsettled(index, end) > 0
-        });
+        let has_queue = (shared.plan.sinks.iter().zip(&shared.flows))
+            .any(|(sink, flow)| sink.factory.queue().is_some() && !flow.has_queue_ended());
         let is_stopping = shared.drain.borrow().is_some() || self.is_draining_orphan();
         let Some((time, fault)) = self.linger.zip(fault_of(stop)) else {
             return;
         };
-        if !has_messages || is_stopping || self.log_revoked.is_cancelled() {
+        if !has_queue || is_stopping || self.log_revoked.is_cancelled() {
             return;
         }
 
@@ -268,7 +268,10 @@ impl Pipeline {
             ingress.gate().close().await;
         }
         self.stop_reading.cancel();
-        self.linger(components, &stop).await;
+        // Without these, nothing that the sinks do would be recorded.
+        if ![CHECKPOINT_TASK, REPLICA_TASK].contains(&part) {
+            self.linger(components, &stop).await;
+        }
         components.tasks.cancel();
         components.delivery_tasks.cancel();
         components.tasks.ended().await;

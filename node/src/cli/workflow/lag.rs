@@ -64,6 +64,12 @@ pub(super) fn print_notes(id: &str, status: &ExtendedWorkflowStatus) {
                 queue.waiting,
                 queue.in_flight
             ));
+            if queue.dropped > 0 {
+                output::line(format!(
+                    "{} dropped for their age or the backlog's size",
+                    queue.dropped
+                ));
+            }
         }
     }
 

@@ -153,6 +153,8 @@ fn i13_a_failed_workflow_hands_out_what_its_queue_has() {
         let input = json!({"ReceiptHandle": message["ReceiptHandle"]});
         assert_eq!(call(&platform, "DeleteMessage", input).status, 200);
     }
+    let empty = call(&platform, "ReceiveMessage", json!({"WaitTimeSeconds": 1}));
+    assert_eq!(empty.json(), json!({}));
 }
 
 #[test]

@@ -121,6 +121,9 @@ function State({ status, sink }: { status: Status; sink: SinkState }) {
       {sink.queue != null && (
         <Text size="sm">{text.queueDepth(count(sink.queue.waiting), count(sink.queue.in_flight))}</Text>
       )}
+      {(sink.queue?.dropped ?? 0) > 0 && (
+        <Text size="sm">{text.queueDropped(count(sink.queue?.dropped ?? 0))}</Text>
+      )}
       {sink.bottleneck != null && (
         <Text size="sm" c="dimmed" style={{ overflowWrap: "anywhere" }}>
           <ServerMessage>{sink.bottleneck}</ServerMessage>

@@ -68,7 +68,7 @@ pub(super) const WORKFLOW_STATUS: ViewerFields = ViewerFields(&[
         "/sinks/target_loss",
         "state since_ms messages oldest_ms obstacle",
     ),
-    ("/sinks/queue", "waiting in_flight"),
+    ("/sinks/queue", "waiting in_flight dropped dropped_ms"),
     ("/sinks/operator", "watermark_ms late_events state_bytes"),
     ("/nodes", "id processed errors last_error"),
     ("/nodes/last_error", "message at_ms"),

@@ -17,7 +17,11 @@ use tokio::time::Instant;
 use crate::{
     delivery::queue_calls::VISIBILITY_MAX,
     primitives::clock,
-    storage::{attempts::JournalEntry, receipts::ReceiveState, settled::RecordId},
+    storage::{
+        attempts::JournalEntry,
+        receipts::{ReceiveState, unknown_key},
+        settled::RecordId,
+    },
 };
 
 /// For how long a receive can be repeated, as in SQS.
@@ -197,6 +201,22 @@ impl AttemptTable {
         }
     }
 
+    /// Takes the unread attempts before a record out of its key's run, which they would hold up (I14).
+    /// Their records were settled just before a crash, or have other keys now.
+    pub(super) fn detach_unread_before(&mut self, key: u64, record: RecordId) {
+        if self.unread.is_empty() {
+            return;
+        }
+
+        let stale: Vec<RecordId> = (self.run(key))
+            .take_while(|(id, _)| *id < record)
+            .filter_map(|(id, attempt)| (attempt.custody == Custody::Unread).then_some(id))
+            .collect();
+        for id in stale {
+            self.update(id, |attempt| attempt.state.key = unknown_key(id));
+        }
+    }
+
     /// Changes an attempt, if there is one.
     pub(super) fn update(&mut self, id: RecordId, change: impl FnOnce(&mut Attempt)) {
         if let Some(mut attempt) = self.get(id).copied() {
@@ -212,14 +232,14 @@ impl AttemptTable {
             request = mem::take(&mut attempt.state.request);
             change(attempt);
         });
-        self.receives.remove(&request);
+        self.end_receive(request);
     }
 
     pub(super) fn remove(&mut self, id: RecordId) {
         if let Some(attempt) = self.attempts.remove(&id) {
             self.unindex(id, &attempt);
             self.runs.remove(&(attempt.state.key, id));
-            self.receives.remove(&attempt.state.request);
+            self.end_receive(attempt.state.request);
             self.touched.insert(attempt.state.key);
             self.changed.insert(id);
         }
@@ -345,6 +365,21 @@ impl AttemptTable {
             Some(attempt) => JournalEntry::Attempt(id, attempt.state),
             None => JournalEntry::End(id),
         })
+    }
+
+    /// Keeps a receive from being repeated, also after a restart.
+    fn end_receive(&mut self, request: u64) {
+        for id in self
+            .receives
+            .remove(&request)
+            .into_iter()
+            .flat_map(|it| it.ids)
+        {
+            if let Some(attempt) = self.attempts.get_mut(&id) {
+                attempt.state.request = 0;
+                self.changed.insert(id);
+            }
+        }
     }
 
     fn run(&self, key: u64) -> impl Iterator<Item = (RecordId, &Attempt)> {

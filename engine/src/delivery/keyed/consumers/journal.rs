@@ -4,11 +4,11 @@
 //! group commits. The others are *exclusive*, which means that they run one at a time:
 //!
 //! - What only a checkpoint stores, such as the progress of parked keys, is written together with one.
-//! - The whole state replaces the journal at a run's first commit, when the journal has grown, and
-//!   after a write has failed.
+//! - Once the journal has grown, the whole state replaces it, if there is space for that.
+//! - After a write has failed, the next one repeats its records.
 //! - While a node of an earlier release may take over, the attempts stay in a register.
 
-use std::{mem, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
 
 use hermod_sdk::fingerprint;
 use hermod_wal::{AppendError, Batch, Seq};
@@ -51,19 +51,26 @@ const COMMITS_MAX: usize = 64;
 /// How long to wait after a write that has failed.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// An attempt takes about this much in the journal.
+const ATTEMPT_BYTES: usize = 50;
+
 type Answers = Vec<(QueueReply, QueueResponse)>;
+type Records = Arc<[Vec<u8>]>;
 
 pub(super) struct QueueJournal {
     writer: JournalWriter,
     gates: FormatGates,
     stream: Option<JournalStream>,
+    /// Whether the stream has had the whole state, so that changes can follow.
+    is_complete: bool,
     compaction_bytes: usize,
     /// How much more may be appended before the whole state is. It is 0 if that is due.
     bytes_left: usize,
     /// The stream's next position, as of the commits in flight.
     next: Seq,
-    /// From where on ranges were taken back, until the whole state has been written since.
-    forgotten: Option<u64>,
+    /// The records of the commits that have failed, by the commits' numbers.
+    unwritten: BTreeMap<u64, Records>,
+    commit_count: u64,
     /// The answers that wait for the next commit.
     answers: Answers,
     needs_checkpoint: bool,
@@ -82,29 +89,42 @@ struct JournalWriter {
 }
 
 struct CommitOutcome {
+    number: u64,
+    records: Records,
     result: Result<(), StopReason>,
     /// The messages of which no consumer has heard.
     unseen: Vec<ReceivedMessage>,
 }
 
 impl QueueJournal {
-    pub(super) fn new(delivery: Arc<SinkDelivery>, setup: &KeyedSetup) -> Result<Self, StopReason> {
+    pub(super) fn new(
+        delivery: &Arc<SinkDelivery>,
+        setup: &KeyedSetup,
+    ) -> Result<Self, StopReason> {
         let WorkflowBuffer::File(file) = &delivery.buffer else {
             return Err(StopReason::failed("a queue needs a buffer on disk"));
         };
 
+        let writer = JournalWriter {
+            log: DataLog::new(file.log().clone()),
+            checkpoint: setup.checkpoint.clone(),
+            delivery: delivery.clone(),
+        };
+        let stream = setup.attempts.journal;
+        let stored_bytes = stream.and_then(|journal| file.log().stream_bytes(journal.stream));
+        let compaction_bytes = setup.limits.journal_bytes;
+        let usual_bytes = compaction_bytes.max(3 * ATTEMPT_BYTES * setup.attempts.states.len());
+
         Ok(Self {
-            writer: JournalWriter {
-                log: DataLog::new(file.log().clone()),
-                checkpoint: setup.checkpoint.clone(),
-                delivery,
-            },
             gates: setup.gates.clone(),
-            stream: setup.attempts.journal,
-            compaction_bytes: setup.limits.journal_bytes,
-            bytes_left: 0,
-            next: Seq(0),
-            forgotten: None,
+            stream,
+            is_complete: stream.is_some(),
+            compaction_bytes,
+            bytes_left: usual_bytes.saturating_sub(stored_bytes.unwrap_or(0) as usize),
+            next: stream.map_or(Seq(0), |journal| writer.end_of(journal)),
+            writer,
+            unwritten: BTreeMap::new(),
+            commit_count: 0,
             answers: Vec::new(),
             needs_checkpoint: false,
             parked_records: 0,
@@ -140,8 +160,10 @@ impl QueueJournal {
         window: &mut DeliveryWindow,
     ) -> Result<(), StopReason> {
         self.retry_at.take_if(|at| *at <= Instant::now());
-        let has_changes =
-            !self.answers.is_empty() || attempts.has_changes() || window.has_changes();
+        let has_changes = !self.unwritten.is_empty()
+            || !self.answers.is_empty()
+            || attempts.has_changes()
+            || window.has_changes();
         let is_busy = self.is_exclusive || self.commits.len() >= COMMITS_MAX;
         if !has_changes || is_busy || self.retry_at.is_some() {
             return Ok(());
@@ -151,25 +173,30 @@ impl QueueJournal {
         let parked_records = delivery.progress.parked_records(delivery.index);
         self.needs_checkpoint |=
             parked_records != mem::replace(&mut self.parked_records, parked_records);
-        if (self.needs_checkpoint || self.bytes_left == 0) && !self.commits.is_empty() {
+        let is_exclusive = self.needs_checkpoint || self.bytes_left == 0 || !self.is_complete;
+        if is_exclusive && !self.commits.is_empty() {
             return Ok(());
         }
 
         // What is settled comes first: without it, the end of an attempt would bring its message back.
-        let settled = window.take_changes();
-        for change in &settled {
-            if let SettledChange::Forget(seq) = change {
-                self.forgotten = Some(self.forgotten.unwrap_or(u64::MAX).min(*seq));
-            }
-        }
-        let entries = settled.into_iter().map(JournalEntry::Settled);
-        let records = self.writer.encode(entries.chain(attempts.take_changes()));
+        let settled = window.take_changes().into_iter().map(JournalEntry::Settled);
+        let changes = self.writer.encode(settled.chain(attempts.take_changes()));
+        let bytes: usize = changes.iter().map(|record| record.len().max(1)).sum();
+        let unwritten = mem::take(&mut self.unwritten);
+        let repeated = unwritten
+            .values()
+            .flat_map(|records| records.iter().cloned());
+        let records: Records = repeated.chain(changes).collect();
 
-        match self.stream.filter(|_| self.bytes_left > 0) {
+        match self.stream.filter(|_| self.is_complete) {
+            Some(journal) if is_exclusive => self.append_alone(journal, records, attempts),
             Some(journal) => self.append(journal, records, attempts.len()).await?,
             None if self.uses_register() => self.write_register(attempts),
-            None => self.write_state(attempts)?,
+            None => self.create(attempts)?,
         }
+        self.bytes_left = self.bytes_left.saturating_sub(bytes);
+        self.is_exclusive = is_exclusive;
+        self.needs_checkpoint = false;
         Ok(())
     }
 
@@ -187,7 +214,7 @@ impl QueueJournal {
         };
 
         if mem::take(&mut self.is_exclusive) && outcome.result.is_ok() {
-            self.forgotten = None;
+            self.is_complete = self.stream.is_some();
             self.next = self
                 .stream
                 .map_or(Seq(0), |journal| self.writer.end_of(journal));
@@ -196,7 +223,8 @@ impl QueueJournal {
             Ok(()) => Ok(outcome.unseen),
             // I8: the consumers try again.
             Err(StopReason::Full { .. }) => {
-                self.bytes_left = 0;
+                self.unwritten.insert(outcome.number, outcome.records);
+                self.needs_checkpoint = true;
                 self.retry_at = Some(Instant::now() + RETRY_DELAY);
                 Ok(outcome.unseen)
             }
@@ -218,23 +246,14 @@ impl QueueJournal {
     async fn append(
         &mut self,
         journal: JournalStream,
-        records: Vec<Vec<u8>>,
+        records: Records,
         attempts: usize,
     ) -> Result<(), StopReason> {
         let writer = self.writer.clone();
-        let bytes: usize = records.iter().map(|record| record.len().max(1)).sum();
-        self.bytes_left = self.bytes_left.saturating_sub(bytes);
         writer.name_in_register(journal, attempts);
-
-        if mem::take(&mut self.needs_checkpoint) {
-            self.is_exclusive = true;
-            self.start(async move { writer.append_all(journal, &records).await });
-            return Ok(());
-        }
-
         writer.checkpoint.check_epoch(&writer.log)?;
         let mut tickets = Vec::with_capacity(records.len());
-        for record in &records {
+        for record in &*records {
             let enqueued = writer.log.enqueue(|| {
                 let mut batch = batch_of(journal, record);
                 // I7: no record follows one that was lost.
@@ -248,7 +267,7 @@ impl QueueJournal {
             });
             self.next.0 += 1;
         }
-        self.start(async move {
+        self.start(records, async move {
             for ticket in tickets {
                 let durable = ticket.map_err(write_failure)?.await;
                 durable.map_err(|error| write_failure(error.into()))?;
@@ -263,37 +282,68 @@ impl QueueJournal {
         let register = receipts::encode_list(attempts.states());
         (writer.delivery.progress).set_receipts(writer.delivery.index, register);
 
-        self.is_exclusive = true;
-        self.start(async move { writer.checkpoint.write().await });
+        self.start(Records::default(), async move {
+            writer.checkpoint.write().await
+        });
     }
 
-    fn write_state(&mut self, attempts: &AttemptTable) -> Result<(), StopReason> {
+    /// Appends records together with a checkpoint, and then compacts the journal if that is due.
+    fn append_alone(&mut self, journal: JournalStream, records: Records, attempts: &AttemptTable) {
+        let writer = self.writer.clone();
+        writer.name_in_register(journal, attempts.len());
+        let state = (self.bytes_left == 0).then(|| self.encode_state(attempts));
+
+        self.start(records.clone(), async move {
+            writer.append_all(journal, &records).await?;
+            match state {
+                Some(state) => writer.compact(journal, &state).await,
+                None => Ok(()),
+            }
+        });
+    }
+
+    /// Starts a journal with the whole state, which a register has held so far.
+    fn create(&mut self, attempts: &AttemptTable) -> Result<(), StopReason> {
         let writer = self.writer.clone();
         let journal = self.stream.map_or_else(|| writer.create_stream(), Ok)?;
         self.stream = Some(journal);
-
-        let SinkDelivery {
-            progress, index, ..
-        } = &*writer.delivery;
-        let passed = SettledChange::Range(0..progress.cursors()[*index]);
-        let ahead = progress.with_settled(*index, |settled| settled.changes());
-        let settled = (self.forgotten.map(SettledChange::Forget).into_iter())
-            .chain([passed])
-            .chain(ahead)
-            .map(JournalEntry::Settled);
-        let states = (attempts.states()).map(|(id, state)| JournalEntry::Attempt(id, state));
-        let records = writer.encode(settled.chain(states));
-
-        let bytes: usize = records.iter().map(Vec::len).sum();
+        let state = self.encode_state(attempts);
         let count = attempts.len();
-        self.bytes_left = self.compaction_bytes.max(2 * bytes);
-        self.needs_checkpoint = false;
-        self.is_exclusive = true;
-        self.start(async move { writer.replace(journal, &records, count).await });
+
+        self.start(Records::default(), async move {
+            let start = writer.end_of(journal);
+            writer.append_all(journal, &state).await?;
+            writer.trim(journal, start).await?;
+
+            // It counts only now that it is complete.
+            writer.name_in_register(journal, count);
+            writer.checkpoint.write().await
+        });
         Ok(())
     }
 
-    fn start(&mut self, write: impl Future<Output = Result<(), StopReason>> + Send + 'static) {
+    fn encode_state(&mut self, attempts: &AttemptTable) -> Vec<Vec<u8>> {
+        let SinkDelivery {
+            progress, index, ..
+        } = &*self.writer.delivery;
+        let passed = SettledChange::Range(0..progress.cursors()[*index]);
+        let ahead = progress.with_settled(*index, |settled| settled.changes());
+        let settled = [passed].into_iter().chain(ahead).map(JournalEntry::Settled);
+        let states = (attempts.states()).map(|(id, state)| JournalEntry::Attempt(id, state));
+        let records = self.writer.encode(settled.chain(states));
+
+        let bytes: usize = records.iter().map(Vec::len).sum();
+        self.bytes_left = self.compaction_bytes.max(2 * bytes);
+        records
+    }
+
+    fn start(
+        &mut self,
+        records: Records,
+        write: impl Future<Output = Result<(), StopReason>> + Send + 'static,
+    ) {
+        self.commit_count += 1;
+        let number = self.commit_count;
         let answers = mem::take(&mut self.answers);
         self.commits.spawn(async move {
             let result = write.await;
@@ -308,7 +358,12 @@ impl QueueJournal {
                     unseen.extend(messages);
                 }
             }
-            CommitOutcome { result, unseen }
+            CommitOutcome {
+                number,
+                records,
+                result,
+                unseen,
+            }
         });
     }
 }
@@ -366,27 +421,32 @@ impl JournalWriter {
         Ok(())
     }
 
-    /// Appends the whole state, and removes what precedes it.
-    async fn replace(
-        &self,
-        journal: JournalStream,
-        records: &[Vec<u8>],
-        attempts: usize,
-    ) -> Result<(), StopReason> {
+    /// Appends the whole state, and removes what precedes it. I8: it leaves the reserve to deletes, and
+    /// gives up if there is no other space.
+    async fn compact(&self, journal: JournalStream, state: &[Vec<u8>]) -> Result<(), StopReason> {
         let start = self.end_of(journal);
-        self.append_all(journal, records).await?;
+        for record in state {
+            let written = self.log.append(|| {
+                let mut batch = Batch::with_capacity(record.len());
+                batch.append(journal.stream, record);
+                batch
+            });
+            match written.await {
+                Err(LogError::Full(_)) => return Ok(()),
+                written => written.map_err(write_failure)?,
+            }
+        }
+        self.trim(journal, start).await
+    }
 
+    async fn trim(&self, journal: JournalStream, below: Seq) -> Result<(), StopReason> {
         let trimmed = self.log.append(|| {
             let mut batch = Batch::new();
-            batch.trim(journal.stream, start);
+            batch.trim(journal.stream, below);
             batch.reserved();
             batch
         });
-        trimmed.await.map_err(write_failure)?;
-
-        // A new journal counts only now that it is complete.
-        self.name_in_register(journal, attempts);
-        self.checkpoint.write().await
+        trimmed.await.map_err(write_failure)
     }
 }
 

@@ -327,6 +327,7 @@ impl ConsumerQueue {
 
     /// Keeps a record until its attempt ends.
     pub(super) fn hold(&mut self, mut record: QueuedRecord, attempt: Attempt) {
+        (self.attempts).detach_unread_before(record.ticket.key, record.ticket.id);
         self.attempts.put(record.ticket.id, attempt);
         (self.keyed.parking).unload(std::slice::from_mut(&mut record));
         self.keyed.scheduler.hide(record, attempt.since);

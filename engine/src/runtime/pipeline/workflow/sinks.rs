@@ -145,6 +145,7 @@ impl Workflow {
             let skipped = self.skip_sink_durably(sink, self.next_seq()).await;
             skipped.map_err(|_| QueueError::Unavailable)?;
             tracing::info!(workflow = %self.id(), %sink, "a consumer has purged a queue");
+            return Ok(QueueResponse::Purge);
         }
         self.shared.flows[index].call_queue(request).await
     }

@@ -68,4 +68,18 @@ fn a_receive_can_be_repeated_until_one_of_its_records_changes() {
 
     delete(&mut table, 2);
     assert_eq!(table.receive(9, now), None);
+    let restored = AttemptTable::restore(table.states().collect(), now);
+    assert_eq!(restored.receive(9, now), None);
+}
+
+#[test]
+fn i14_an_attempt_whose_record_is_never_read_does_not_hold_up_its_key() {
+    let now = Instant::now();
+    let mut table = AttemptTable::restore(with_run(now).states().collect(), now);
+
+    table.detach_unread_before(KEY, id(5));
+    table.put(id(5), Attempt::first(KEY, 0, now));
+    delete(&mut table, 5);
+
+    assert_eq!(table.review(None).deleted, [id(5)]);
 }
