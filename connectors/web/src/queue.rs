@@ -119,7 +119,7 @@ impl SinkConnector for QueueSink {
         kind: "queue",
         title: "Queue",
         summary: "Lets your workers pull messages in order per key, with any Amazon SQS client.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::AtLeastOnce,
