@@ -79,8 +79,10 @@ fn i15_waiting_backlog_is_not_rewritten_again() {
     let dir = tempfile::tempdir().unwrap();
     let mut log = open(dir.path(), BatchCompression::Off);
     let [sent, waiting] = ["sent", "waiting"].map(|name| log.stream(name).unwrap());
-    for n in 0..100 {
-        append(&log, waiting, &[&[1; 16_000]]);
+    // One record fills most of a segment, so the writer's idle markers cannot add segments. With more
+    // garbage than backlog, the log would rightly be compacted.
+    for n in 0..20 {
+        append(&log, waiting, &[&vec![1; 200_000]]);
         append(&log, sent, &[b"x"]);
         commit_batch(&log, |batch| batch.trim(sent, Seq(n + 1))).unwrap();
     }
@@ -97,7 +99,7 @@ fn i15_waiting_backlog_is_not_rewritten_again() {
         .iter()
         .map(|path| fs::File::open(path).unwrap())
         .collect();
-    for n in 100..102 {
+    for n in 20..22 {
         append(&log, sent, &[&record(n)]);
         commit_batch(&log, |batch| batch.trim(sent, Seq(n + 1))).unwrap();
         log.erase().unwrap();
