@@ -13,13 +13,13 @@ const SYNC: &str = "sync";
 
 pub(super) async fn run_lone(bench: &mut ClusterBench<'_>) -> anyhow::Result<()> {
     let mut subjects = deploy(bench).await?;
-    let dir = bench.report.fresh_dir()?;
     for (_, delivery) in &mut subjects {
         delivery.send(bench, 2).await?;
     }
 
     let mut case = BenchCase::new("lone", "ms", SYNC);
     for _ in 0..bench.options.runs {
+        let dir = bench.report.fresh_dir()?;
         case.sample(SYNC, mean_sync_ms(dir.path())?);
         for (subject, delivery) in &mut subjects {
             let sent = delivery.send_alone(bench, bench.window().as_secs()).await?;
