@@ -68,7 +68,8 @@ impl RpcHandler for ReplicationRpcHandler {
         if !codec::is_group_format(&call.body) {
             return self.metadata_store.handle(call, timeout).await;
         }
-        let request: GroupRequest = codec::decode(&call.body).map_err(|error| error.to_string())?;
+        let request: GroupRequest =
+            codec::decode_shared(&call.body).map_err(|error| error.to_string())?;
         let host = self.host.upgrade().ok_or("the node is stopping")?;
         // A removed node that is still running must not lead a group, or keep it from recovering.
         if !host.is_cluster_member(call.from) {

@@ -298,7 +298,7 @@ impl GroupRaftLog {
                 break;
             }
             for record in records {
-                entries.push(codec::decode(&record.payload)?);
+                entries.push(codec::decode_shared(&record.payload)?);
                 bytes += record.payload.len();
                 next += 1;
             }

@@ -132,6 +132,6 @@ impl GroupClient {
         let response = response
             .await
             .map_err(|error| unknown(error.to_string()))??;
-        codec::decode(&response).map_err(|error| unknown(error.to_string()))
+        codec::decode_shared(&response).map_err(|error| unknown(error.to_string()))
     }
 }
