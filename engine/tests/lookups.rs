@@ -25,7 +25,13 @@ const GROUPED_KEY: i64 = -1000;
 
 /// A lookup source that doubles numbers and records each request.
 #[derive(Clone, Default)]
-struct DoublingLookup(Arc<DoublingLookupState>);
+pub(crate) struct DoublingLookup(Arc<DoublingLookupState>);
+
+impl DoublingLookup {
+    pub(crate) fn fail_on(&self, key: Value) {
+        *self.0.failing_key.lock().unwrap() = key;
+    }
+}
 
 #[derive(Default)]
 struct DoublingLookupState {

@@ -2,12 +2,14 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    io::ErrorKind,
     num::NonZeroU64,
+    sync::Arc,
     time::Duration,
 };
 
 use hermod_engine::{
-    Workflow,
+    SinkPlan, Workflow,
     internal::{
         EngineLimits, GatedFormat, QueueError, QueueRequest, QueueResponse, ReceiptError,
         ReceiptUpdate, ReceiveOptions, ReceivedMessage,
@@ -15,7 +17,7 @@ use hermod_engine::{
 };
 use hermod_sdk::{Message, OutputFormat, RequestUnit, Secret, internal::QueueSettings};
 use hermod_testkit::{is_long_run, sweep_seeds};
-use hermod_wal::disk::SimDisk;
+use hermod_wal::disk::{SimDisk, SimDiskFault, SimFaultPlan};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use serde_json::json;
 use tokio::{
@@ -28,7 +30,10 @@ use super::{
     per_key::{KeyedScenario, until},
     service::KeyedService,
 };
-use crate::kit::{edge, node, open_log};
+use crate::{
+    kit::{edge, node, open_log},
+    lookups::DoublingLookup,
+};
 
 /// A visibility timeout that outlasts a test. Simulated minutes can pass during one real disk write.
 const HIDDEN: Duration = Duration::from_hours(12);
@@ -456,30 +461,172 @@ fn i1_a_receive_is_repeated_after_a_crash() {
     });
 }
 
-#[test]
-fn i14_an_edit_waits_for_held_messages_only_if_it_changes_their_keys() {
-    for (program, waits) in [(".seen = true", false), (".n = 0", true)] {
-        let mut scenario = scenario(3, 2, |_| ());
-        scenario.set("shard_key", "n");
-        scenario.limits.parked_keys = 0;
-        let mut held = Vec::new();
-        scenario.run(async |workflow| held = receive_exactly(workflow, 2).await);
+/// Has consumers hold the keys 0 and 1, and then adds a step and messages with further numbers.
+fn edit_while_held(
+    parked_keys: usize,
+    step: (&str, serde_json::Value),
+    numbers: &[u64],
+) -> (KeyedScenario, Vec<ReceivedMessage>) {
+    let mut scenario = scenario(3, 2, |_| ());
+    scenario.set("shard_key", "n");
+    scenario.limits.parked_keys = parked_keys;
+    let mut held = Vec::new();
+    scenario.run(async |workflow| held = receive_exactly(workflow, 2).await);
 
-        let graph = &mut scenario.plan.graph;
-        graph
-            .nodes
-            .push(node("step", "mapping", "", json!({"vrl": program})));
-        graph.edges = vec![edge("source", "step", ""), edge("step", "to-out", "")];
-        scenario.source.add([Message::new("2", r#"{"n":2}"#)]);
+    let graph = &mut scenario.plan.graph;
+    graph.nodes.push(node("step", step.0, "", step.1));
+    graph.edges = vec![edge("source", "step", ""), edge("step", "to-out", "")];
+    let message = |n: &u64| Message::new(n.to_string(), json!({"n": n}).to_string());
+    scenario.source.add(numbers.iter().map(message));
+    (scenario, held)
+}
+
+#[test]
+fn i14_an_edit_holds_only_the_keys_that_it_gives_to_held_messages() {
+    for parked_keys in [0, 1, 8] {
+        let step = ("mapping", json!({"vrl": "if .n == 1 { .n = 7 }"}));
+        let (scenario, held) = edit_while_held(parked_keys, step, &[7, 2, 7, 3]);
+
+        for free in [3, 5] {
+            scenario.run(async |workflow| {
+                let passed = receive_exactly(workflow, 1).await;
+                assert_eq!(seqs(&passed), [free], "{parked_keys} keys");
+                update(workflow, &passed[0], None).await.unwrap();
+                // Keys are parked meanwhile.
+                sleep(Duration::from_mins(2)).await;
+            });
+        }
         scenario.run(async |workflow| {
-            if waits {
-                until_read(workflow, 3).await;
-                assert!(receive(workflow, 1, HIDDEN, SECOND).await.is_empty());
-                update_all(workflow, &held, None).await;
-            }
-            assert_eq!(seqs(&receive(workflow, 1, HIDDEN, PATIENCE).await), [2]);
+            until_read(workflow, 6).await;
+            assert!(receive(workflow, 1, HIDDEN, SECOND).await.is_empty());
+            let reason = workflow.flows()[0].bottleneck.clone().unwrap();
+            assert!(
+                parked_keys < 8 || reason.contains("before an edit"),
+                "{reason}"
+            );
+
+            update(workflow, &held[1], None).await.unwrap();
+            assert_eq!(seqs(&receive_exactly(workflow, 1).await), [2]);
         });
     }
+}
+
+#[test]
+fn i14_a_key_that_an_edit_holds_is_parked_once_it_fills_the_look_ahead() {
+    let step = ("mapping", json!({"vrl": "if .n == 1 { .n = 7 }"}));
+    let numbers: Vec<u64> = [7; 40].into_iter().chain([2]).collect();
+    let (mut scenario, held) = edit_while_held(8, step, &numbers);
+    scenario.limits.lookahead_records = 10;
+    scenario.limits.window_records = 10;
+    scenario.plan.sinks[0].delivery.batch.messages = 1;
+
+    scenario.run(async |workflow| assert_eq!(seqs(&receive_exactly(workflow, 1).await), [42]));
+    scenario.run(async |workflow| {
+        assert!(receive(workflow, 1, HIDDEN, 60 * SECOND).await.is_empty());
+        update(workflow, &held[1], None).await.unwrap();
+        assert_eq!(seqs(&receive_exactly(workflow, 1).await), [2]);
+    });
+}
+
+#[test]
+fn i14_a_lookup_that_fails_for_a_held_message_holds_new_ones_only_until_it_is_deleted() {
+    for parked_keys in [0, 8] {
+        let step = json!({"source": "doubles", "keys": ["n"], "to": "twice"});
+        let (mut scenario, held) = edit_while_held(parked_keys, ("lookup", step), &[2]);
+        let doubles = DoublingLookup::default();
+        doubles.fail_on(0.into());
+        let source = SinkPlan::for_lookup("doubles", "memory", Arc::new(doubles));
+        scenario.plan.sinks.push(source);
+
+        scenario.run(async |workflow| {
+            until_read(workflow, 3).await;
+            assert!(receive(workflow, 1, HIDDEN, 100 * SECOND).await.is_empty());
+            assert_eq!(workflow.flows()[0].blocking_seq, None);
+
+            update(workflow, &held[0], None).await.unwrap();
+            assert_eq!(seqs(&receive_exactly(workflow, 1).await), [2]);
+            assert_eq!(workflow.status().reason, None);
+        });
+    }
+}
+
+#[test]
+fn i8_a_journal_that_the_disk_refuses_is_reported_and_loses_nothing() {
+    let scenario = scenario(2, 4, |_| ());
+    let disk = SimDisk::new(1);
+    scenario.disk.replace(Some(disk.clone()));
+
+    scenario.run(async |workflow| {
+        until_read(workflow, 4).await;
+        let held = receive_exactly(workflow, 2).await;
+        let fault = SimDiskFault::next(u32::MAX, ErrorKind::StorageFull);
+        disk.set_faults(SimFaultPlan {
+            write: Some(fault),
+            ..SimFaultPlan::default()
+        });
+
+        let delete = ReceiptUpdate {
+            receipt: held[0].receipt.clone(),
+            visibility: None,
+        };
+        let answer = call(workflow, QueueRequest::Update(vec![delete])).await;
+        assert_eq!(answer.unwrap_err(), QueueError::Unavailable);
+        let says_so = || {
+            workflow.flows()[0]
+                .bottleneck
+                .as_ref()
+                .is_some_and(|it| it.contains("is full"))
+        };
+        until(workflow, says_so).await;
+
+        disk.set_faults(SimFaultPlan::default());
+        until(workflow, || !says_so()).await;
+        update(workflow, &held[0], None).await.unwrap();
+    });
+    scenario.run(async |workflow| assert_eq!(seqs(&receive_exactly(workflow, 1).await), [2]));
+}
+
+#[test]
+fn i6_a_damaged_journal_loses_no_message() {
+    let scenario = scenario(4, 8, |_| ());
+    scenario.disk.replace(Some(SimDisk::new(1)));
+    let request = 0x0123_4567_89ab_cdef_u64;
+    let stored = [0xef, 0x9b, 0xaf, 0xcd, 0xf8, 0xac, 0xd1, 0x91];
+    scenario.run(async |workflow| {
+        until_read(workflow, 8).await;
+        receive(workflow, 1, SECOND, PATIENCE).await;
+        let options = ReceiveOptions {
+            messages: 2,
+            visibility: None,
+            wait: PATIENCE,
+            attempt: NonZeroU64::new(request),
+        };
+        receive_with(workflow, options).await;
+        receive(workflow, 1, SECOND, PATIENCE).await;
+    });
+
+    let disk = scenario.disk.borrow().clone().unwrap();
+    let mut flips = 0;
+    for path in disk.segments() {
+        disk.change(&path, |bytes| {
+            if let Some(at) = bytes.windows(8).position(|it| it == stored) {
+                bytes[at] ^= 1;
+                flips += 1;
+            }
+        });
+    }
+    assert_eq!(flips, 1);
+
+    scenario.run(async |workflow| {
+        let mut deleted = BTreeSet::new();
+        while deleted.len() < 8 {
+            let messages = receive_exactly(workflow, 1).await;
+            let seq = messages[0].seq;
+            assert!(seq < 4 || deleted.contains(&(seq - 4)), "I4: {seq}");
+            update(workflow, &messages[0], None).await.unwrap();
+            deleted.insert(seq);
+        }
+    });
 }
 
 #[test]

@@ -18,6 +18,7 @@ use std::{collections::VecDeque, mem, time::Duration};
 use hermod_sdk::internal::{MemoryBudget, QueueSettings};
 use tokio::{
     sync::mpsc,
+    task::JoinError,
     time::{Instant, sleep_until},
 };
 
@@ -127,7 +128,7 @@ impl ConsumerQueue {
                 Ok(()) = self.keyed.earlier_keys.changed(), if self.keyed.parking.has_earlier_keys() => self.keyed.hold_earlier_keys(),
                 Ok(()) = controls.changed() => {}
                 Ok(()) = drain.changed() => {}
-                () = tokio::task::yield_now(), if self.edit.is_due(&self.keyed) => {}
+                Some(chunk) = self.edit.next() => self.edit.compare(chunk?, &delivery),
                 () = sleep_until(wake_at.unwrap_or(now)), if wake_at.is_some() => {}
             }
         }
@@ -147,6 +148,7 @@ impl ConsumerQueue {
         self.evict_requested();
         loop {
             self.resolve_runs().await?;
+            self.edit.advance(&mut self.keyed).await?;
             self.answer_polls(now).await?;
             if !self.attempts.needs_review() {
                 return Ok(());
@@ -267,6 +269,12 @@ impl ConsumerQueue {
     /// Says why consumers get nothing although messages wait (I14).
     fn describe_limit(&self) -> Option<String> {
         let queues = self.keyed.scheduler.queues();
+        if self.journal.is_refused() {
+            return Some(
+                "the disk or `data_quota` is full, so no receive or delete can be stored"
+                    .to_owned(),
+            );
+        }
         if self.attempts.len() >= self.attempts_max() {
             return Some(format!(
                 "{} messages are received and not deleted, which is the limit; no others are handed out",
@@ -282,7 +290,16 @@ impl ConsumerQueue {
             return None;
         }
 
-        if queues.blockage() == Some(QueueBlockage::Order) {
+        if queues.has_held_key() {
+            return Some(
+                "some keys wait until messages from before an edit or a handover are deleted"
+                    .to_owned(),
+            );
+        }
+        if queues
+            .blockage()
+            .is_some_and(|it| it != QueueBlockage::Capacity)
+        {
             return Some(
                 "the next message must follow all earlier ones, and waits until they are deleted"
                     .to_owned(),
@@ -290,4 +307,8 @@ impl ConsumerQueue {
         }
         queues.waiting(KEYLESS).filter(|records| !records.is_empty()).map(|_| "messages without a key are handed out one at a time; set `shard_key`, or `ordered: false` to give up all order".to_owned())
     }
+}
+
+fn task_died(error: &JoinError) -> StopReason {
+    StopReason::failed(format!("a task of a queue died: {error}"))
 }

@@ -1,8 +1,9 @@
 //! Moves records between the queues and the sink's [`ParkingLot`].
 //!
 //! [`policy`] chooses the keys, and [`packing`] what is stored. [`moves`] finds the keys that must wait
-//! for parked ones after an edit.
+//! for parked ones after an edit, and [`buffered_moves`] has those that wait for others.
 
+mod buffered_moves;
 mod moves;
 mod packing;
 mod policy;
@@ -32,8 +33,10 @@ use crate::{
     },
     storage::parked::ParkedRecord,
 };
+use buffered_moves::BufferedMoves;
 use moves::{KeyMoves, may_have_moved};
 
+pub(super) use buffered_moves::BufferedMove;
 pub(super) use policy::KeyLoad;
 pub(super) use review::ParkingSubjects;
 
@@ -57,6 +60,8 @@ pub(super) struct KeyParking {
     gates: Option<FormatGates>,
     keys_max: usize,
     moves: KeyMoves,
+    buffered_moves: BufferedMoves,
+    is_suspended: bool,
     /// The keys that a previous owner still has.
     earlier_keys: BTreeSet<u64>,
     /// The keys that may need their next records, or have none left.
@@ -84,6 +89,8 @@ impl KeyParking {
             gates,
             keys_max,
             moves: KeyMoves::default(),
+            buffered_moves: BufferedMoves::default(),
+            is_suspended: false,
             earlier_keys: BTreeSet::new(),
             drained: Vec::new(),
             quota_share: 0.0,
@@ -157,6 +164,21 @@ impl KeyParking {
             keys.insert(BARRIERS);
         }
         self.earlier_keys = keys;
+        self.update_holds(queues);
+    }
+
+    /// Sets whether to park nothing, because that would run steps whose lookups may hang.
+    pub(super) fn suspend(&mut self, is_suspended: bool) {
+        self.is_suspended = is_suspended;
+    }
+
+    /// Holds the new keys of messages in the buffer, until those are settled or parked.
+    pub(super) fn hold_behind(
+        &mut self,
+        moves: impl Iterator<Item = BufferedMove>,
+        queues: &mut KeyedQueues,
+    ) {
+        self.buffered_moves.extend(moves);
         self.update_holds(queues);
     }
 
@@ -295,6 +317,10 @@ impl KeyParking {
     fn update_holds(&mut self, queues: &mut KeyedQueues) {
         let lot = self.lot.as_ref();
         let mut holds: HashMap<u64, u64> = self.moves.holds(|key| lot?.oldest_seq(key));
+        for (&key, &version) in self.buffered_moves.holds() {
+            let held_from = holds.entry(key).or_insert(version);
+            *held_from = version.min(*held_from);
+        }
         holds.extend(self.earlier_keys.iter().map(|key| (*key, 0)));
         queues.hold(holds);
     }

@@ -70,6 +70,8 @@ pub(super) struct KeyedQueues {
     /// Whether the next era must wait until the queues are empty.
     is_fenced: bool,
     holds: HashMap<u64, u64>,
+    /// How many keys have records that wait for a hold.
+    held_keys: usize,
     /// The records that are not parked, and those of them whose messages are cached.
     unparked: Tally,
     cached: Tally,
@@ -127,6 +129,7 @@ impl KeyedQueues {
             era: KeyEra::default(),
             is_fenced: false,
             holds: HashMap::new(),
+            held_keys: 0,
             unparked: Tally::default(),
             cached: Tally::default(),
             usual_lookahead: limits.lookahead_records,
@@ -246,10 +249,7 @@ impl KeyedQueues {
 
     /// Returns whether a key has records that wait for a hold.
     pub(super) fn has_held_key(&self) -> bool {
-        self.holds
-            .keys()
-            .filter_map(|key| self.queues.get(key))
-            .any(KeyQueue::is_held)
+        self.held_keys > 0
     }
 
     pub(super) fn has_key(&self, key: u64) -> bool {
@@ -504,7 +504,9 @@ impl KeyedQueues {
             is_cold: false,
         });
         let before = queue.ready_id();
+        self.held_keys -= usize::from(queue.is_held());
         change(queue);
+        self.held_keys += usize::from(queue.is_held());
         let after = queue.ready_id();
 
         if queue.taken == 0 && queue.waiting.is_empty() && queue.tail.is_none() {

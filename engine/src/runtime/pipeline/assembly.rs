@@ -355,6 +355,7 @@ fn evaluator(
         versions: shared.versions.clone(),
         only_replays,
         is_in_turn: true,
+        may_evict: true,
         rerouting,
         transactions: TransactionalSources::from_plan(plan),
         sinks: plan.sinks.iter().map(|sink| sink.id.clone()).collect(),

@@ -110,7 +110,7 @@ async fn measure(
     index: usize,
     meter: &Arc<Mutex<BacklogMeter>>,
     max_age: Option<Duration>,
-) -> Result<Option<u64>, ParkedReadError> {
+) -> Result<Option<u64>, StopReason> {
     let backlog = QueueBacklog {
         oldest: shared.progress.mark_of(index).next,
         cursor: shared.progress.cursors()[index],
@@ -125,7 +125,11 @@ async fn measure(
         let mut meter = meter.lock().unwrap_or_else(PoisonError::into_inner);
         meter.end_of_excess(backlog)
     });
-    Ok(until.await??.filter(|until| *until > backlog.oldest))
+    let until = until.await.unwrap_or_else(|error| Err(error.into()));
+    let until = until.map_err(|error| {
+        StopReason::failed(format!("cannot measure the backlog of a queue: {error}"))
+    })?;
+    Ok(until.filter(|until| *until > backlog.oldest))
 }
 
 #[derive(Clone, Copy)]
@@ -164,7 +168,7 @@ impl BacklogMeter {
                 .retain(|it| *self.buffer.renames().of_parked(parked::sink_of(it)) == *self.sink);
         }
         let mut parked_bytes: u64 = streams.iter().map(|stream| stream.bytes).sum();
-        let mut excess = self.excess_bytes(backlog.cursor, parked_bytes);
+        let mut excess = self.excess_bytes(backlog.cursor, parked_bytes)?;
         // What is parked ahead of the cursor is still in the buffer, and must not count twice.
         for info in &streams {
             if excess > 0 {
@@ -192,26 +196,27 @@ impl BacklogMeter {
             until = parked.until;
             expired_before_ms.take_if(|_| !parked.are_all_old);
         }
-        Ok(until.max(expired_before_ms.map(|time| self.end_of_expired(backlog.cursor, time))))
+        let expired = expired_before_ms.map(|time| self.end_of_expired(backlog.cursor, time));
+        Ok(until.max(expired.transpose()?))
     }
 
     /// Stops at the first message that is young enough. Later ones may be older, if a step has held them.
-    fn end_of_expired(&mut self, cursor: u64, before_ms: i64) -> u64 {
+    fn end_of_expired(&mut self, cursor: u64, before_ms: i64) -> Result<u64, LogReadError> {
         let limit = LogReadLimit {
             records: 64,
             bytes: READ_BYTES,
         };
         self.aged.end = self.aged.end.max(cursor);
         loop {
-            let records = self.read(self.aged.end, limit);
+            let records = self.read(self.aged.end, limit)?;
             if records.is_empty() {
-                return self.aged.start;
+                return Ok(self.aged.start);
             }
 
             for record in records {
                 let ingested = envelope::read_ingest_time(&record.payload);
                 if ingested.is_some_and(|time| time.ms >= before_ms) {
-                    return self.aged.start;
+                    return Ok(self.aged.start);
                 }
                 self.aged.end = record.seq.0 + 1;
                 if ingested.is_some_and(|time| !time.is_replayed) {
@@ -221,25 +226,29 @@ impl BacklogMeter {
         }
     }
 
-    /// Reads the next messages that are still there. The queue itself reports a log that fails.
-    fn read(&self, mut from: u64, limit: LogReadLimit) -> Vec<LogStreamRecord> {
+    /// Reads the next messages that are still there.
+    fn read(
+        &self,
+        mut from: u64,
+        limit: LogReadLimit,
+    ) -> Result<Vec<LogStreamRecord>, LogReadError> {
         let stream = self.buffer.stream_id();
         loop {
             match (self.buffer.log()).read(stream, Seq(from), limit, ReadVisibility::Durable) {
                 Err(LogReadError::Damaged { to: first, .. } | LogReadError::Trimmed { first }) => {
                     from = first.0;
                 }
-                records => return records.unwrap_or_default(),
+                records => return records,
             }
         }
     }
 
-    fn excess_bytes(&mut self, cursor: u64, parked_bytes: u64) -> u64 {
+    fn excess_bytes(&mut self, cursor: u64, parked_bytes: u64) -> Result<u64, LogReadError> {
         let log = self.buffer.log();
         let stream = self.buffer.stream_id();
         let stored_bytes = log.stream_bytes(stream).unwrap_or(0) + parked_bytes;
         let Some(bytes_max) = self.bytes_max.filter(|limit| stored_bytes > *limit) else {
-            return 0;
+            return Ok(0);
         };
 
         // Other sinks and `keep` hold messages too, so those of this queue must be counted.
@@ -250,7 +259,7 @@ impl BacklogMeter {
         };
         let mut next = self.portions.back().map_or(cursor, |last| last.end);
         loop {
-            let records = self.read(next, limit);
+            let records = self.read(next, limit)?;
             let Some(last) = records.last() else { break };
             let start = mem::replace(&mut next, last.seq.0 + 1);
             let bytes: usize = records.iter().map(|record| record.payload.len()).sum();
@@ -268,7 +277,7 @@ impl BacklogMeter {
         }
 
         let buffered_bytes: u64 = self.portions.iter().map(|portion| portion.bytes).sum();
-        (buffered_bytes + parked_bytes).saturating_sub(bytes_max)
+        Ok((buffered_bytes + parked_bytes).saturating_sub(bytes_max))
     }
 }
 

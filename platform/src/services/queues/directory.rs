@@ -8,7 +8,7 @@ use std::{
 use hermod_api::internal::QueueSecrets;
 use hermod_engine::internal::{WEAK_SECRET, is_weak_secret};
 use hermod_model::document::ConnectorRef;
-use hermod_sdk::Secret;
+use hermod_sdk::{Secret, SecretError};
 use hermod_storage::{ObjectKey, ObjectKind, ReadConsistency, registry::RegistryError};
 use serde_json::Value;
 
@@ -68,6 +68,9 @@ impl QueueDirectory {
                     if is_new && is_weak_secret(&access.secrets[0]) {
                         tracing::warn!("queue `{queue}` {WEAK_SECRET}");
                     }
+                    if let Some(error) = access.previous_error.filter(|_| is_new) {
+                        tracing::warn!(queue, %error, "this node lacks the `previous_secret` of a queue, and refuses consumers that still use it");
+                    }
                     if access.allows_purge {
                         purgeable.insert(queue.clone(), key.id.to_string());
                     }
@@ -96,6 +99,8 @@ impl QueueDirectory {
 struct QueueAccess {
     /// The current one comes first.
     secrets: Vec<String>,
+    /// The variable of a previous secret may be gone before the sink is edited again.
+    previous_error: Option<SecretError>,
     allows_purge: bool,
 }
 
@@ -108,14 +113,21 @@ fn access_of(
         .decrypt_document(key, sink)
         .map_err(anyhow::Error::msg)?;
     let config = ConnectorRef::from(&sink).config();
-    let resolve = |key: &str| Secret::new(config[key].as_str().unwrap_or_default()).resolve();
+    let resolve = |key: &str| config[key].as_str().map(|it| Secret::new(it).resolve());
 
-    // The variable of a previous secret may be gone before the sink is edited again.
-    let secrets = [Some(resolve("secret")?), resolve("previous_secret").ok()];
+    let mut secrets = vec![resolve("secret").transpose()?.unwrap_or_default()];
+    let previous_error = match resolve("previous_secret").transpose() {
+        Ok(previous) => {
+            secrets.extend(previous);
+            None
+        }
+        Err(error) => Some(error),
+    };
     let mut allows_purge = config["allow_purge"].clone();
     hermod_sdk::coerce(&mut allows_purge, &serde_json::json!({"type": "boolean"}));
     Ok(QueueAccess {
-        secrets: secrets.into_iter().flatten().collect(),
+        secrets,
+        previous_error,
         allows_purge: allows_purge == true,
     })
 }

@@ -28,6 +28,8 @@ pub(crate) struct EvaluatorContext {
     pub(crate) only_replays: bool,
     /// Whether the output goes to the sinks' writers.
     pub(crate) is_in_turn: bool,
+    /// Whether an operator can make a dead letter of a message that waits at a step.
+    pub(crate) may_evict: bool,
     pub(crate) rerouting: Arc<Rerouting>,
     pub(crate) transactions: TransactionalSources,
     pub(crate) sinks: Arc<[Text]>,
@@ -60,7 +62,10 @@ impl EvaluatorContext {
 
     /// Returns a context that shows what another version would make of messages.
     pub(crate) fn as_if(&self, version: &GraphVersion) -> Self {
-        self.with_versions(&GraphVersions::new(vec![(0, version.graph.clone())]))
+        Self {
+            may_evict: false,
+            ..self.with_versions(&GraphVersions::new(vec![(0, version.graph.clone())]))
+        }
     }
 
     /// The same for several versions. Nothing is counted.

@@ -85,7 +85,7 @@ impl GraphEvaluator {
         push_stand_in(entry, released, output);
 
         let reason = self
-            .flows_of(enabled_sinks)
+            .evictable_flows(enabled_sinks)
             .find(|(_, flow)| flow.step_eviction.is_requested(seq))
             .map(|(_, flow)| flow.step_eviction.complete("its lookup had no result yet"));
         if let Some(reason) = reason {
@@ -118,17 +118,17 @@ impl GraphEvaluator {
 
     /// Sets or clears the message that an operator can unblock. It holds up all of these sinks.
     pub(super) fn offer_eviction(&self, seq: Option<u64>, sinks: SinkSet) {
-        for (_, flow) in self.flows_of(sinks) {
+        for (_, flow) in self.evictable_flows(sinks) {
             flow.step_eviction.offer(seq.map(|seq| seq..=seq));
         }
     }
 
-    fn flows_of(&self, sinks: SinkSet) -> impl Iterator<Item = (usize, &FlowControl)> {
+    fn evictable_flows(&self, sinks: SinkSet) -> impl Iterator<Item = (usize, &FlowControl)> {
         self.flows
             .iter()
             .map(|flow| &**flow)
             .enumerate()
-            .filter(move |(sink, _)| sinks.contains(*sink))
+            .filter(move |(sink, _)| self.may_evict && sinks.contains(*sink))
     }
 }
 

@@ -1,18 +1,32 @@
-//! Lets the messages after an edit of the steps pass those before it, if it changes no key (I4).
+//! Lets the messages after an edit of the steps pass those before it, except for the keys that it moves (I4).
 //!
 //! Otherwise the earlier ones must first be settled or parked, and consumers can hold far more keys
-//! than a sink can park.
+//! than a sink can park. So the new steps are rehearsed on them, in a task, because lookups can hang.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
+
+use tokio::{task::JoinSet, time::timeout};
 
 use crate::{
-    delivery::{SinkDelivery, keyed::KeyedDelivery, reload::rehearse_buffered},
+    buffer::BufferEntry,
+    delivery::{
+        SinkDelivery,
+        keyed::{KeyedDelivery, parking::BufferedMove, record::BARRIERS},
+        reload::{StepOutputs, read_inputs, rehearse},
+    },
     primitives::stop::StopReason,
     storage::settled::RecordId,
 };
 
-/// How many messages are compared between two turns of the queue.
+/// How much is compared at once.
 const CHUNK_MESSAGES: usize = 64;
+const CHUNK_BYTES: usize = 1 << 20;
+
+/// After this long, half as many are compared again, without those that were deleted meanwhile (I14).
+const CHUNK_TIMEOUT: Duration = Duration::from_mins(1);
 
 #[derive(Default)]
 pub(super) struct EditComparison {
@@ -21,46 +35,131 @@ pub(super) struct EditComparison {
     /// The earlier messages that are yet to be compared, with the keys of their records. It is `None`
     /// once the result is known.
     remaining: Option<VecDeque<(u64, Vec<u64>)>>,
+    moves: Vec<BufferedMove>,
+    /// The messages that must now precede those of all keys.
+    barriers: Vec<u64>,
+    timeouts: u32,
+    /// Has at most one task, which returns nothing if it times out.
+    rehearsal: JoinSet<Result<Option<RehearsedChunk>, StopReason>>,
+}
+
+pub(super) struct RehearsedChunk {
+    last_seq: u64,
+    outputs: StepOutputs,
 }
 
 impl EditComparison {
-    pub(super) fn is_due(&self, keyed: &KeyedDelivery) -> bool {
-        let waiting = keyed.scheduler.queues().waiting_version();
-        waiting.is_some() && (waiting != self.version || self.remaining.is_some())
+    /// Starts to compare some more messages, or ends the wait if none is left.
+    pub(super) async fn advance(&mut self, keyed: &mut KeyedDelivery) -> Result<(), StopReason> {
+        loop {
+            let waiting = keyed.scheduler.queues().waiting_version();
+            if waiting != self.version {
+                *self = Self {
+                    version: waiting,
+                    remaining: waiting.and_then(|from| earlier_messages(keyed, from)),
+                    ..Self::default()
+                };
+            }
+            keyed.parking.suspend(self.remaining.is_some());
+            let Some((from, remaining)) = waiting.zip(self.remaining.as_mut()) else {
+                return Ok(());
+            };
+
+            let is_unsettled = |seq: &u64| keyed.window.digest(*seq).is_some();
+            while self.barriers.pop_if(|seq| !is_unsettled(seq)).is_some() {}
+            if !self.rehearsal.is_empty() || !self.barriers.is_empty() {
+                return Ok(());
+            }
+
+            let seqs = remaining.iter().map(|(seq, _)| *seq).filter(is_unsettled);
+            let count = CHUNK_MESSAGES.unbounded_shr(self.timeouts).max(1);
+            let chunk: Vec<u64> = seqs.take(count).collect();
+            if !chunk.is_empty() {
+                return Box::pin(self.start(&keyed.delivery, from, &chunk)).await;
+            }
+
+            self.remaining = None;
+            let queues = keyed.scheduler.queues_mut();
+            keyed.parking.hold_behind(self.moves.drain(..), queues);
+            queues.continue_with(from);
+        }
     }
 
-    /// Compares some more messages, and ends the wait once all have kept their keys or are dropped.
-    pub(super) async fn advance(&mut self, keyed: &mut KeyedDelivery) -> Result<(), StopReason> {
-        let waiting = keyed.scheduler.queues().waiting_version();
-        if waiting.is_some() && waiting != self.version {
-            self.version = waiting;
-            self.remaining = waiting.and_then(|from| earlier_messages(keyed, from));
+    /// Waits for the rehearsal of a chunk. Returns `None` if there is none.
+    ///
+    /// # Cancel safety
+    /// No result is lost if the future is dropped.
+    pub(super) async fn next(&mut self) -> Option<Result<Option<RehearsedChunk>, StopReason>> {
+        let joined = self.rehearsal.join_next().await?;
+        Some(joined.unwrap_or_else(|error| Err(super::task_died(&error))))
+    }
+
+    /// Notes which messages of a chunk the new steps give other keys.
+    pub(super) fn compare(&mut self, chunk: Option<RehearsedChunk>, delivery: &SinkDelivery) {
+        let Some(chunk) = chunk else {
+            self.timeouts = self.timeouts.saturating_add(1);
+            return;
+        };
+
+        while let Some((from, remaining)) = self.version.zip(self.remaining.as_mut())
+            && let Some((seq, old_keys)) = remaining.pop_front_if(|(seq, _)| *seq <= chunk.last_seq)
+        {
+            let outputs = chunk.outputs.get(&seq).map_or(&[][..], Vec::as_slice);
+            let new_keys: Vec<u64> = (outputs.iter().enumerate())
+                .map(|(part, output)| delivery.queue_of(RecordId { seq, part }, output))
+                .collect();
+            let is_moved = !new_keys.is_empty() && new_keys != old_keys;
+
+            let lacks_key = outputs.iter().any(|it| delivery.ordering.is_missing(it));
+            if lacks_key || (is_moved && new_keys.contains(&BARRIERS)) {
+                self.barriers.push(seq);
+            } else if is_moved {
+                self.moves.push(BufferedMove {
+                    seq,
+                    version: from,
+                    old_keys,
+                    new_keys,
+                });
+            }
         }
-        let Some((from, mut remaining)) = waiting.zip(self.remaining.take()) else {
-            self.version = waiting;
+    }
+
+    async fn start(
+        &mut self,
+        delivery: &SinkDelivery,
+        from: u64,
+        mut seqs: &[u64],
+    ) -> Result<(), StopReason> {
+        // They are read here, because the buffer frees a message once it is deleted.
+        let mut inputs: Vec<BufferEntry> = Vec::new();
+        let mut bytes: usize = 0;
+        while !seqs.is_empty() && bytes < CHUNK_BYTES {
+            let run = read_inputs(&delivery.buffer, seqs).await?;
+            let Some(last) = run.last() else { break };
+            seqs = &seqs[seqs.partition_point(|seq| *seq <= last.seq)..];
+            bytes += run.iter().map(|it| it.message.size()).sum::<usize>();
+            inputs.extend(run);
+        }
+
+        let version = delivery.steps.versions.for_seq(from);
+        let Some((version, last)) = version.zip(inputs.last()) else {
+            self.remaining = None;
             return Ok(());
         };
 
-        let mut chunk: Vec<_> = remaining
-            .drain(..CHUNK_MESSAGES.min(remaining.len()))
-            .collect();
-        chunk.retain(|(seq, _)| keyed.window.digest(*seq).is_some());
-        if !Box::pin(keeps_keys(&keyed.delivery, from, &chunk)).await? {
-            return Ok(());
-        }
-
-        if remaining.is_empty() {
-            keyed.scheduler.queues_mut().continue_with(from);
-        } else {
-            self.remaining = Some(remaining);
-        }
+        let last_seq = last.seq;
+        let outputs = rehearse(delivery.steps.as_if(version), delivery.index, inputs);
+        self.rehearsal.spawn(async move {
+            let outputs = timeout(CHUNK_TIMEOUT, outputs).await.ok().transpose()?;
+            Ok(outputs.map(|outputs| RehearsedChunk { last_seq, outputs }))
+        });
         Ok(())
     }
 }
 
 /// Returns the unsettled messages before a version, or `None` if they cannot be compared.
 fn earlier_messages(keyed: &mut KeyedDelivery, from: u64) -> Option<VecDeque<(u64, Vec<u64>)>> {
-    if keyed.delivery.steps.versions.for_seq(from)?.has_lookups || !keyed.setup.may_reread {
+    if !keyed.setup.may_reread {
         return None;
     }
 
@@ -77,28 +176,4 @@ fn earlier_messages(keyed: &mut KeyedDelivery, from: u64) -> Option<VecDeque<(u6
             None => Some((seq, vec![*keys.get(&RecordId { seq, part: 0 })?])),
         })
         .collect()
-}
-
-async fn keeps_keys(
-    delivery: &SinkDelivery,
-    from: u64,
-    messages: &[(u64, Vec<u64>)],
-) -> Result<bool, StopReason> {
-    let Some(version) = delivery.steps.versions.for_seq(from) else {
-        return Ok(false);
-    };
-    let seqs: Vec<u64> = messages.iter().map(|(seq, _)| *seq).collect();
-    let outputs = rehearse_buffered(delivery.steps.as_if(version), delivery, &seqs).await?;
-
-    Ok(messages.iter().all(|(seq, old_keys)| {
-        outputs.get(seq).is_none_or(|outputs| {
-            let new_keys = (0..)
-                .zip(outputs)
-                .map(|(part, output)| delivery.queue_of(RecordId { seq: *seq, part }, output));
-            new_keys.eq(old_keys.iter().copied())
-                && !outputs
-                    .iter()
-                    .any(|output| delivery.ordering.is_missing(output))
-        })
-    }))
 }

@@ -12,12 +12,9 @@ use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
 
 use hermod_sdk::fingerprint;
 use hermod_wal::{AppendError, Batch, Seq};
-use tokio::{
-    task::{JoinError, JoinSet},
-    time::Instant,
-};
+use tokio::{task::JoinSet, time::Instant};
 
-use super::attempts::AttemptTable;
+use super::{attempts::AttemptTable, task_died};
 use crate::{
     buffer::{
         WorkflowBuffer,
@@ -79,6 +76,8 @@ pub(super) struct QueueJournal {
     commits: JoinSet<CommitOutcome>,
     is_exclusive: bool,
     retry_at: Option<Instant>,
+    /// How many commits have found no space, since the journal was last complete.
+    refusals: u64,
 }
 
 #[derive(Clone)]
@@ -131,6 +130,7 @@ impl QueueJournal {
             commits: JoinSet::new(),
             is_exclusive: false,
             retry_at: None,
+            refusals: 0,
         })
     }
 
@@ -146,6 +146,10 @@ impl QueueJournal {
 
     pub(super) fn require_checkpoint(&mut self) {
         self.needs_checkpoint = true;
+    }
+
+    pub(super) fn is_refused(&self) -> bool {
+        self.refusals > 0
     }
 
     /// Returns when a commit may start again after a failure.
@@ -220,9 +224,23 @@ impl QueueJournal {
                 .map_or(Seq(0), |journal| self.writer.end_of(journal));
         }
         Some(match outcome.result {
-            Ok(()) => Ok(outcome.unseen),
+            Ok(()) => {
+                if self.unwritten.is_empty() {
+                    self.refusals = 0;
+                }
+                Ok(outcome.unseen)
+            }
             // I8: the consumers try again.
             Err(StopReason::Full { .. }) => {
+                self.refusals += 1;
+                if self.refusals == 1 {
+                    let delivery = &self.writer.delivery;
+                    tracing::error!(
+                        name: "cannot store a queue's receives and deletes",
+                        workflow = %delivery.workflow, sink = %delivery.id,
+                        "cannot store a queue's receives and deletes; its workers get 503 until the log has space"
+                    );
+                }
                 self.unwritten.insert(outcome.number, outcome.records);
                 self.needs_checkpoint = true;
                 self.retry_at = Some(Instant::now() + RETRY_DELAY);
@@ -456,8 +474,4 @@ fn batch_of(journal: JournalStream, record: &[u8]) -> Batch {
     // I8: deletes are what frees the space.
     batch.reserved();
     batch
-}
-
-fn task_died(error: &JoinError) -> StopReason {
-    StopReason::failed(format!("a task of a queue died: {error}"))
 }

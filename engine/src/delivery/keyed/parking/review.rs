@@ -81,6 +81,7 @@ impl KeyParking {
     ) -> Result<(), StopReason> {
         self.quota_share = self.lot().map_or(0.0, ParkingLot::quota_share);
         self.refusal = None;
+        self.release_moved_keys(&mut subjects);
 
         let pressure = self.pressure(&subjects);
         let is_full = pressure.is_blocked() && pressure.blockage == Some(QueueBlockage::Capacity);
@@ -91,6 +92,7 @@ impl KeyParking {
         let mut candidates = self
             .pressure(&subjects)
             .choose(|| loads(&mut subjects, now));
+        candidates.retain(|key| self.may_park(*key));
         self.limit(&mut candidates);
         let mut keys: HashSet<u64> = self
             .keys_with_tails(subjects.scheduler.queues())
@@ -124,6 +126,23 @@ impl KeyParking {
         Ok(())
     }
 
+    fn release_moved_keys(&mut self, subjects: &mut ParkingSubjects<'_>) {
+        // The moves of parked messages take over, unless some are unknown.
+        let are_known = self.moves.are_known() && !subjects.scheduler.queues().is_fenced();
+        let lot = self.lot.as_ref().filter(|_| !are_known);
+        let has_changed = self.buffered_moves.retain(|moved| {
+            let mut oldest_parked = (moved.old_keys.iter()).filter_map(|key| lot?.oldest_seq(*key));
+            subjects.window.digest(moved.seq).is_some() || oldest_parked.any(|seq| seq <= moved.seq)
+        });
+        if has_changed {
+            self.update_holds(subjects.scheduler.queues_mut());
+        }
+    }
+
+    fn may_park(&self, key: u64) -> bool {
+        !self.is_suspended && !self.buffered_moves.holds().contains_key(&key)
+    }
+
     fn pressure(&self, subjects: &ParkingSubjects<'_>) -> Pressure {
         let scheduler = &*subjects.scheduler;
         Pressure {
@@ -150,7 +169,7 @@ impl KeyParking {
             .iter()
             .flat_map(ParkingLot::definitions)
             .map(|(key, _)| key);
-        keys.filter(|key| queues.has_tail(*key))
+        keys.filter(|key| queues.has_tail(*key) && self.may_park(*key))
     }
 
     /// Keeps as many candidates as the lot can take.

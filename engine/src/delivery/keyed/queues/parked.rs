@@ -27,6 +27,10 @@ impl KeyedQueues {
         self.is_fenced = true;
     }
 
+    pub(in crate::delivery::keyed) fn is_fenced(&self) -> bool {
+        self.is_fenced
+    }
+
     /// Returns whether new records of this definition can be told from the parked ones by their keys.
     pub(in crate::delivery::keyed) fn compares_with(&self, definition: u64) -> bool {
         !self.is_fenced && self.era.definition == definition
