@@ -25,8 +25,8 @@ pub(crate) async fn check(plan: &WorkflowPlan, tables: &[Message]) -> Result<(),
     Err(failed("the rows are copied, but some violate the target's foreign keys")
         .with_details(details(broken.iter().map(describe)))
         .with_hint(
-            "copy the referenced tables too; or correct the source and copy again with `--replace`; \
-             or drop the foreign keys and run the command again",
+            "copy the referenced tables too, or correct the source and copy again with `--replace`. \
+             Otherwise drop the foreign keys and run the command again",
         ))
 }
 

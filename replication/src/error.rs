@@ -16,8 +16,8 @@ pub enum ReplicationError {
     },
     /// Stored data is damaged or incomplete, so this node must not vote (I6).
     #[error(
-        "the replica in `{}` is damaged: {reason}; it is rebuilt automatically once the other \
-         replicas are available; if there are none, restore a backup",
+        "the replica in `{}` is damaged: {reason}. It is rebuilt automatically once the other \
+         replicas are available. If there are none, restore a backup",
         path.display()
     )]
     Damaged {

@@ -148,7 +148,7 @@ impl AccessPolicy {
         (!is_allowed).then(|| {
             let allowed = self.describe_allowed(resource, data_dir);
             format!(
-                "the access policy does not allow Editors to use {description}; {allowed}; ask an administrator to allow it under `{list}` or to save this for you"
+                "the access policy does not allow Editors to use {description}; {allowed}. Ask an administrator to allow it under `{list}` or to save this for you"
             )
         })
     }

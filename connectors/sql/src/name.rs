@@ -57,7 +57,7 @@ impl TableNameTemplate {
         let invalid_name = || {
             format!(
                 "`{text}` is not a valid table name; use `table` or `schema.table`, and \
-                 double-quote parts that contain dots; `{{schema}}` and `{{table}}` are replaced \
+                 double-quote parts that contain dots. `{{schema}}` and `{{table}}` are replaced \
                  with values from the message"
             )
         };

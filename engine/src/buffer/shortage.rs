@@ -104,7 +104,7 @@ impl fmt::Display for CapacityShortage {
                 write!(
                     f,
                     "the workflow has reached its {} MiB quota in the write-ahead log; {hint}, \
-                     or raise `buffer.bytes`; without it, the quota shrinks as the backlogs of \
+                     or raise `buffer.bytes`. Without it, the quota shrinks as the backlogs of \
                      other workflows grow",
                     limit.div_ceil(1 << 20)
                 )

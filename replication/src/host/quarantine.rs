@@ -86,7 +86,7 @@ fn move_files(
     tracing::error!(
         quarantine = %to.display(),
         "the Raft log of the cluster buffer is corrupt; rebuilding this node's replicas from the \
-         others; delete the quarantined files once all groups are healthy"
+         others. Delete the quarantined files once all groups are healthy"
     );
     Ok(())
 }

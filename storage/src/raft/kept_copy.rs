@@ -95,7 +95,7 @@ pub(super) fn open_log(dir: &Path) -> Result<RaftLogStore, RaftError> {
     tracing::error!(
         copy = %copy.display(),
         "the cluster has lost metadata changes that this node had committed; kept a copy of them, \
-         and rebuilding this node's metadata from the leader; see `hermod cluster status`"
+         and rebuilding this node's metadata from the leader. See `hermod cluster status`"
     );
     Ok(log)
 }

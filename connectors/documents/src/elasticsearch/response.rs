@@ -163,8 +163,8 @@ fn classify_error(
         return RecordOutcome::Rejected {
             reason: format!(
                 "version conflict: `{index}` holds a newer version of `{id}` than this change's \
-                 version {version}: {description}; another writer updates this document, or the \
-                 index was copied from elsewhere; to fix it: write to a new index, or set \
+                 version {version}: {description}. Another writer updates this document, or the \
+                 index was copied from elsewhere. Write to a new index, or set \
                  `versions: false`"
             ),
         };

@@ -585,7 +585,7 @@ fn log_truncated(path: &Path, offset: u64) {
     tracing::warn!(
         file = %path.display(),
         offset,
-        "file was truncated or rewritten; reading it from the start; any unread records after \
+        "file was truncated or rewritten; reading it from the start. Any unread records after \
          the offset are lost to this source"
     );
 }

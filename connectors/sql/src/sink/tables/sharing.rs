@@ -188,8 +188,8 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
 
         let detail = format!(
             "sink `{sink}` of workflow `{workflow}` has also written to table `{}`, and rows with \
-             equal keys overwrite each other; change `table`, or set `merge_tables` if this is \
-             intended; if that sink no longer exists, delete its rows from `{OFFSET_TABLE}` and \
+             equal keys overwrite each other. Change `table`, or set `merge_tables` if this is \
+             intended. If that sink no longer exists, delete its rows from `{OFFSET_TABLE}` and \
              request a snapshot",
             known.name
         );

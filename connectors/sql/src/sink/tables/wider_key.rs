@@ -20,8 +20,8 @@ use crate::{
     },
 };
 
-const REMEDIES: &str = "if the source's key is unique in that table, set `on_wider_key: source_key`; or have the \
-     source send old rows (`REPLICA IDENTITY FULL`), skip the sink's backlog and request a snapshot; if those \
+const REMEDIES: &str = "if the source's key is unique in that table, set `on_wider_key: source_key`. Otherwise have the \
+     source send old rows (`REPLICA IDENTITY FULL`), skip the sink's backlog and request a snapshot. If those \
      columns never change, set `on_wider_key: warn`";
 
 /// Each table as it was described, and with a narrowed key. Changes are ordered only among mappings that share one.
