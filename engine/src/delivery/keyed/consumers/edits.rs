@@ -4,11 +4,14 @@
 //! than a sink can park. So the new steps are rehearsed on them, in a task, because lookups can hang.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, HashSet, VecDeque},
     time::Duration,
 };
 
-use tokio::{task::JoinSet, time::timeout};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, timeout},
+};
 
 use crate::{
     buffer::BufferEntry,
@@ -38,7 +41,8 @@ pub(super) struct EditComparison {
     moves: Vec<BufferedMove>,
     /// The messages that must now precede those of all keys.
     barriers: Vec<u64>,
-    timeouts: u32,
+    /// How often the size of a chunk is halved, because the steps are slow.
+    halvings: u32,
     /// Has at most one task, which returns nothing if it times out.
     rehearsal: JoinSet<Result<Option<RehearsedChunk>, StopReason>>,
 }
@@ -46,6 +50,7 @@ pub(super) struct EditComparison {
 pub(super) struct RehearsedChunk {
     last_seq: u64,
     outputs: StepOutputs,
+    elapsed: Duration,
 }
 
 impl EditComparison {
@@ -72,7 +77,7 @@ impl EditComparison {
             }
 
             let seqs = remaining.iter().map(|(seq, _)| *seq).filter(is_unsettled);
-            let count = CHUNK_MESSAGES.unbounded_shr(self.timeouts).max(1);
+            let count = CHUNK_MESSAGES >> self.halvings;
             let chunk: Vec<u64> = seqs.take(count).collect();
             if !chunk.is_empty() {
                 return Box::pin(self.start(&keyed.delivery, from, &chunk)).await;
@@ -97,23 +102,29 @@ impl EditComparison {
     /// Notes which messages of a chunk the new steps give other keys.
     pub(super) fn compare(&mut self, chunk: Option<RehearsedChunk>, delivery: &SinkDelivery) {
         let Some(chunk) = chunk else {
-            self.timeouts = self.timeouts.saturating_add(1);
+            self.halvings = (self.halvings + 1).min(CHUNK_MESSAGES.ilog2());
             return;
         };
+        if chunk.elapsed < CHUNK_TIMEOUT / 4 {
+            self.halvings = self.halvings.saturating_sub(1);
+        }
 
         while let Some((from, remaining)) = self.version.zip(self.remaining.as_mut())
             && let Some((seq, old_keys)) = remaining.pop_front_if(|(seq, _)| *seq <= chunk.last_seq)
         {
             let outputs = chunk.outputs.get(&seq).map_or(&[][..], Vec::as_slice);
-            let new_keys: Vec<u64> = (outputs.iter().enumerate())
+            let mut new_keys: Vec<u64> = (outputs.iter().enumerate())
                 .map(|(part, output)| delivery.queue_of(RecordId { seq, part }, output))
                 .collect();
-            let is_moved = !new_keys.is_empty() && new_keys != old_keys;
+            let is_barrier = new_keys != old_keys && new_keys.contains(&BARRIERS);
+            // It is ahead in the queues of its own keys anyway.
+            let own_keys: HashSet<u64> = old_keys.iter().copied().collect();
+            new_keys.retain(|key| !own_keys.contains(key));
 
             let lacks_key = outputs.iter().any(|it| delivery.ordering.is_missing(it));
-            if lacks_key || (is_moved && new_keys.contains(&BARRIERS)) {
+            if lacks_key || is_barrier {
                 self.barriers.push(seq);
-            } else if is_moved {
+            } else if !new_keys.is_empty() {
                 self.moves.push(BufferedMove {
                     seq,
                     version: from,
@@ -148,10 +159,15 @@ impl EditComparison {
         };
 
         let last_seq = last.seq;
+        let started = Instant::now();
         let outputs = rehearse(delivery.steps.as_if(version), delivery.index, inputs);
         self.rehearsal.spawn(async move {
             let outputs = timeout(CHUNK_TIMEOUT, outputs).await.ok().transpose()?;
-            Ok(outputs.map(|outputs| RehearsedChunk { last_seq, outputs }))
+            Ok(outputs.map(|outputs| RehearsedChunk {
+                last_seq,
+                outputs,
+                elapsed: started.elapsed(),
+            }))
         });
         Ok(())
     }
