@@ -89,7 +89,8 @@ pub(super) async fn forward_http<N: Node>(
         usize::try_from(expected_bytes).map_or(MAX_BODY_BYTES, |n| n.min(MAX_BODY_BYTES));
     let reservation = state.forward_budget.reserve(expected_bytes);
     let mut reservation = reservation.map_err(|problem| body::close_if_unread(&body, problem))?;
-    let body = body::read(state, &head.headers, body, MAX_BODY_BYTES).await?;
+    let body = body::read(state, &head.headers, body, MAX_BODY_BYTES).await;
+    let body = body.map_err(name_forwarding_limit)?;
     // Release the unused reservation before the potentially slow call to the other node.
     forward_budget::shrink(&mut reservation, body.len());
     let request = PushRequest {
@@ -101,6 +102,19 @@ pub(super) async fn forward_http<N: Node>(
     let request = to_forwarded(protocol, &request, body);
     let reply = hold::pass_or_hold(&*state.node, request, reservation, None).await?;
     reply.into_response().ok_or_else(invalid_response)
+}
+
+/// The source's own limit may be higher than that of forwarding.
+fn name_forwarding_limit(problem: HttpProblem) -> HttpProblem {
+    if problem.code() != ErrorCode::BodyTooLarge {
+        return problem;
+    }
+
+    let detail = format!(
+        "the body exceeds the {MAX_BODY_BYTES} bytes that a node forwards. Send it to the node \
+         that runs the workflow"
+    );
+    HttpProblem::new(problem.code(), problem.status(), detail).close_connection()
 }
 
 /// Converts a request to the form in which it is forwarded or held.
