@@ -129,8 +129,8 @@ fn create_spare(
     } else {
         pool.missing_reserve_bytes()
     };
-    if let Some(quota) = pool.quota_bytes
-        && shared.disk_bytes() + u64::from(capacity) + reserved_bytes > quota
+    if let Some(limit) = shared.limit_bytes()
+        && shared.disk_bytes() + u64::from(capacity) + reserved_bytes > limit
     {
         return Err(io::ErrorKind::QuotaExceeded.into());
     }

@@ -581,6 +581,10 @@ fn clean_up_files(shared: &SharedLogState, listing: &LogDirListing) -> Result<()
         let Some(LogFileName::Spare(number)) = number else {
             continue;
         };
+        if shared.predates_quota(*bytes) {
+            remove(path)?;
+            continue;
+        }
         let spare = SpareFile::recycled(path.clone(), u32::try_from(*bytes).unwrap_or(0));
         shared.pool.adopt(spare, number);
     }

@@ -52,6 +52,8 @@ pub(crate) struct SharedLogState {
     /// Wakes the writer.
     pub(crate) writer_wakeup: Condvar,
     pub(crate) pool: SpareFilePool,
+    /// See [`Self::limit_bytes`].
+    raised_limit: AtomicU64,
     pub(crate) caches: LogReadCaches,
     pub(crate) readers: ReaderCursors,
     pub(crate) indexes: IndexFileStore,
@@ -107,7 +109,9 @@ impl SharedLogState {
     ) -> Self {
         let saved = listing.indexes.iter().copied();
         let indexes = IndexFileStore::new(Arc::clone(&disk), dir.clone(), saved);
+        let is_lowered = (listing.live.values()).any(|bytes| *bytes > u64::from(segment_bytes));
         Self {
+            raised_limit: AtomicU64::new(if is_lowered { u64::MAX } else { 0 }),
             dir,
             disk,
             recovery,
@@ -136,8 +140,27 @@ impl SharedLogState {
 
     /// Returns the total size of the log's files.
     pub(crate) fn disk_bytes(&self) -> u64 {
-        let live_bytes: u64 = self.state().live.values().map(|pin| pin.bytes).sum();
-        live_bytes + self.pool.bytes()
+        self.segment_file_bytes() + self.pool.bytes()
+    }
+
+    fn segment_file_bytes(&self) -> u64 {
+        self.state().live.values().map(|pin| pin.bytes).sum()
+    }
+
+    /// Returns whether a file is too large to be used again under the quota.
+    pub(crate) fn predates_quota(&self, file_bytes: u64) -> bool {
+        self.pool.quota_bytes.is_some() && file_bytes > u64::from(self.segment_bytes)
+    }
+
+    /// Returns how large the log's files may become.
+    ///
+    /// I8: segments from before a lowered quota may fill it, and only further writes retire them. So
+    /// the limit starts half a quota above them, and follows them down to the quota.
+    pub(crate) fn limit_bytes(&self) -> Option<u64> {
+        let quota = self.pool.quota_bytes?;
+        let needed = self.segment_file_bytes().saturating_add(quota / 2);
+        let previous = self.raised_limit.fetch_min(needed, Ordering::Relaxed);
+        Some(previous.min(needed).max(quota))
     }
 
     /// I7: marks a segment's file so that it is never written, synced or recycled again.

@@ -4,9 +4,13 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use crate::basics::{append, commit_batch, payloads, read_all, small_options, wait_until_written};
-use hermod_testkit::{WAIT_TIMEOUT, wait_for};
+use hermod_testkit::{WAIT_TIMEOUT, sweep_seeds, wait_for};
 use hermod_wal::disk::{SimDisk, SimDiskFault, SimFaultPlan};
-use hermod_wal::{AppendError, Batch, Log, LogCloseError, LogOptions, LogWriteState, Seq};
+use hermod_wal::{
+    AppendError, Batch, Log, LogCloseError, LogOptions, LogWriteState, QuotaGroup, Seq,
+};
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 
 /// Appends one record that becomes durable and one that hits `faults`. They are sent back to back,
 /// so the marker that an idle log writes cannot hit the faults first.
@@ -357,4 +361,55 @@ fn i8_out_of_space_within_segment_fails_group_without_poisoning_log() {
     assert!(!matches!(log.state(), LogWriteState::Poisoned { .. }));
     append(&log, a, &[b"1"]);
     assert_eq!(payloads(&read_all(&log, a, Seq::ZERO)), [b"0", b"1"]);
+}
+
+#[test]
+fn i8_a_quota_below_what_is_stored_has_space_again_once_that_is_delivered() {
+    for seed in sweep_seeds(30) {
+        let mut rng = StdRng::seed_from_u64(seed);
+        let disk = SimDisk::new(seed);
+        let options = |quota_bytes| LogOptions {
+            quota_bytes,
+            segment_bytes: 4 << 20,
+            reserve_bytes: 1 << 20,
+            ..LogOptions::new("/log")
+        };
+        let record = vec![1; rng.random_range(10_000..60_000)];
+
+        let log = disk.open_log(options(None)).unwrap();
+        let [a, idle] = ["a", "idle"].map(|name| log.stream(name).unwrap());
+        if rng.random_bool(0.5) {
+            append(&log, idle, &[b"a dead letter"]);
+        }
+        for _ in 0..rng.random_range(0..12 << 20) / record.len() {
+            append(&log, a, &[&record]);
+        }
+        log.close().unwrap();
+
+        let quota: u64 = rng.random_range(1..10) << 20;
+        let log = disk.open_log(options(Some(quota))).unwrap();
+        if rng.random_bool(0.5) {
+            let mut group = QuotaGroup::default();
+            group.streams.push(a);
+            log.set_quota_group(group);
+        }
+        let deliver = || {
+            let bounds = log.bounds(a).unwrap();
+            let end = bounds.next.min(Seq(bounds.first.0 + 10));
+            let trim = |batch: &mut Batch| {
+                batch.trim(a, end);
+                batch.reserved();
+            };
+            commit_batch(&log, trim)
+        };
+        for _ in 0..3 * quota as usize / record.len() {
+            wait_for(&format!("space, with seed {seed}"), || {
+                let appended = commit_batch(&log, |batch| batch.append(a, &record));
+                appended.or_else(|full| deliver().and(Err(full)))
+            });
+        }
+        wait_for(&format!("the quota to hold, with seed {seed}"), || {
+            deliver().is_ok() && log.stats().disk_bytes <= quota
+        });
+    }
 }

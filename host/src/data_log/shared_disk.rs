@@ -37,6 +37,9 @@ const LARGEST_SEGMENTS: u64 = 32;
 /// A log keeps its newest segments even if they hold nothing that is needed.
 const KEPT_SEGMENTS: usize = 2;
 
+/// Replicas start no segment within this part of the quota.
+const HEADROOM_PARTS: u64 = 8;
+
 /// The real file system, as either the node's own log or its replicas see it.
 #[derive(Debug)]
 pub struct SharedDisk {
@@ -53,6 +56,27 @@ struct DiskUsage {
     groups: Vec<LogUsage>,
     /// `None` unless the node's own log is on the same file system as the replicas.
     node_log: Option<LogUsage>,
+    /// How large the groups' files may become. `None` without a quota, and before the first measurement.
+    limit_bytes: Option<u64>,
+}
+
+impl DiskUsage {
+    fn file_bytes(&self) -> u64 {
+        self.groups.iter().map(|group| group.file_bytes).sum()
+    }
+
+    fn remaining_quota(&self) -> u64 {
+        (self.limit_bytes).map_or(u64::MAX, |limit| limit.saturating_sub(self.file_bytes()))
+    }
+
+    /// I8: files that fill the quota at the start, as after it was lowered, are freed only by further
+    /// writes. So the limit starts above them, and follows them down to the quota.
+    fn next_limit(&self, quota: u64, previous: Option<u64>) -> u64 {
+        let headroom = quota / HEADROOM_PARTS;
+        let is_full = self.file_bytes() + headroom >= quota;
+        let limit = previous.unwrap_or(if is_full { u64::MAX } else { quota });
+        limit.min(self.file_bytes() + 2 * headroom).max(quota)
+    }
 }
 
 #[derive(Debug)]
@@ -110,8 +134,8 @@ impl SharedDisk {
         let mut cached = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
         let started = Instant::now();
         if started >= cached.1 {
-            let usage = self.measure();
-            let free_bytes = self.real_free_bytes().min(self.remaining_quota(&usage));
+            let usage = self.measure(cached.0.limit_bytes);
+            let free_bytes = self.real_free_bytes().min(usage.remaining_quota());
 
             // Large directories are measured less often, to spend about 2% of the time on it.
             let reuse = Duration::from_millis(free_bytes / WRITE_BYTES_PER_MS)
@@ -122,7 +146,7 @@ impl SharedDisk {
         cached.0.clone()
     }
 
-    fn measure(&self) -> DiskUsage {
+    fn measure(&self, previous_limit: Option<u64>) -> DiskUsage {
         // I9: larger files predate the quota. Only further writes retire them, so they must leave
         // room for those.
         let kept_max = self
@@ -139,22 +163,19 @@ impl SharedDisk {
             .collect();
 
         let is_shared = device_of(&self.log_dir) == device_of(&self.replicas_dir);
-        DiskUsage {
+        let mut usage = DiskUsage {
             groups,
             node_log: is_shared.then(|| LogUsage::measure(self.log_dir.clone(), u64::MAX)),
-        }
+            limit_bytes: None,
+        };
+        usage.limit_bytes = (self.quota_bytes).map(|quota| usage.next_limit(quota, previous_limit));
+        usage
     }
 
     fn real_free_bytes(&self) -> u64 {
         NativeDisk
             .space(&self.replicas_dir)
             .map_or(0, |space| space.available_bytes)
-    }
-
-    fn remaining_quota(&self, usage: &DiskUsage) -> u64 {
-        let used_bytes = usage.groups.iter().map(|group| group.file_bytes).sum();
-        self.quota_bytes
-            .map_or(u64::MAX, |quota| quota.saturating_sub(used_bytes))
     }
 }
 
@@ -167,9 +188,7 @@ impl Disk for SharedDisk {
         let real = NativeDisk.space(dir)?;
         Ok(self.quota_bytes.map_or(real, |quota| DiskCapacity {
             total_bytes: real.total_bytes.min(quota),
-            available_bytes: real
-                .available_bytes
-                .min(self.remaining_quota(&self.usage())),
+            available_bytes: real.available_bytes.min(self.usage().remaining_quota()),
         }))
     }
 
@@ -185,7 +204,7 @@ impl Disk for SharedDisk {
                 // The node's log does not compete while it has ample space beyond the replicas' quota.
                 let beyond_quota = self
                     .real_free_bytes()
-                    .saturating_sub(self.remaining_quota(&usage));
+                    .saturating_sub(usage.remaining_quota());
                 group_bytes + node_log.stored_bytes.saturating_sub(beyond_quota / 2)
             }
         }
@@ -230,5 +249,31 @@ impl Disk for SharedDisk {
 
     fn entropy(&self) -> u64 {
         NativeDisk.entropy()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the limit after each of some measurements, with a quota of 80.
+    fn limits(measurements: &[u64]) -> Vec<u64> {
+        let limits = measurements.iter().scan(None, |limit, &file_bytes| {
+            let mut usage = DiskUsage::default();
+            usage.groups.push(LogUsage {
+                dir: PathBuf::new(),
+                file_bytes,
+                stored_bytes: 0,
+            });
+            *limit = Some(usage.next_limit(80, *limit));
+            *limit
+        });
+        limits.collect()
+    }
+
+    #[test]
+    fn i8_only_files_from_before_the_start_raise_the_limit_and_only_until_they_are_freed() {
+        assert_eq!(limits(&[69, 80, 500]), [80, 80, 80]);
+        assert_eq!(limits(&[500, 520, 300, 50, 90]), [520, 520, 320, 80, 80]);
     }
 }

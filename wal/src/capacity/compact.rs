@@ -9,7 +9,7 @@ use crate::format::frame::OP_BYTES;
 use crate::format::relocation::RecordLocation;
 use crate::read::locate::{RecordLocator, SegmentAccessError, get_sealed};
 use crate::read::{SegmentLookup, read_from_segment};
-use crate::segment::SealedSegment;
+use crate::segment::{ActiveSegment, SealedSegment};
 use crate::seq::SeqRange;
 use crate::shared::SharedLogState;
 use crate::shared::state::LogPhase;
@@ -115,7 +115,8 @@ impl CompactionBatch {
             || self.batch.spans.len() >= self.spans_max
     }
 
-    /// Returns whether the segment's live records take at most a quarter of the reserve.
+    /// Returns whether the segment's live records take at most a quarter of the reserve. The
+    /// writer may already have made that its active segment.
     fn fits_in_reserve(&self, shared: &SharedLogState, stream_ends: &[(StreamId, Seq)]) -> bool {
         let Some(segment) = &self.segment else {
             return false;
@@ -137,7 +138,11 @@ impl CompactionBatch {
             let live = runs.filter(|run| first.is_some_and(|first| run.until > first));
             live.map(|run| u64::from(run.bytes)).sum::<u64>()
         });
-        live.sum::<u64>() <= shared.pool.reserve_bytes() / 4
+        let active_bytes = state
+            .active
+            .as_ref()
+            .map_or(0, ActiveSegment::remaining_bytes);
+        live.sum::<u64>() <= shared.pool.reserve_bytes().max(active_bytes as u64) / 4
     }
 
     /// Adds as many of a stream's records in the segment as fit.

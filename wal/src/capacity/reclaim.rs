@@ -286,6 +286,7 @@ fn retire_file(shared: &SharedLogState, number: u64, pin: &SegmentPin) -> io::Re
     }
     // I7: a file that failed a write or sync is never written again.
     if !shared.is_poisoned_file(number)
+        && !shared.predates_quota(pin.bytes)
         && number >= shared.erasure.recycle_from.load(Ordering::SeqCst)
     {
         let capacity = u32::try_from(pin.bytes).unwrap_or(0);
