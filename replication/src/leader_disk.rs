@@ -94,6 +94,12 @@ impl LeaderDisk {
         })
     }
 
+    fn create_spare(&self, path: &Path) -> Arc<dyn DiskFile> {
+        let spare: Arc<LeaderFileState> = Arc::default();
+        lock(&self.0.spares).insert(path.to_owned(), spare.clone());
+        self.file(spare)
+    }
+
     /// Turns a spare file, to which the header and table have been written, into a segment.
     fn activate(&self, spare: &LeaderFileState, segment: u64) {
         let contents = std::mem::take(&mut *lock(&spare.contents));
@@ -150,10 +156,17 @@ impl Disk for LeaderDisk {
             if self.space(&self.0.files.dir)?.available_bytes == 0 {
                 return Err(io::ErrorKind::StorageFull.into());
             }
-            lock(&self.0.spares).insert(path.to_owned(), Arc::default());
+            return Ok(self.create_spare(path));
         }
         let spare = lock(&self.0.spares).get(path).cloned();
         Ok(self.file(spare.ok_or(io::ErrorKind::NotFound)?))
+    }
+
+    /// I8: without it, a new leader on a full disk could not store the cursors that free space.
+    /// The headroom holds it, as it did its predecessor's.
+    fn open_initial_reserve(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        self.local()?;
+        Ok(self.create_spare(path))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {

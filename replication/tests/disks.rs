@@ -2,7 +2,10 @@
 
 use std::{io::ErrorKind, time::Duration};
 
-use hermod_wal::disk::{SimDiskFault, SimFaultPlan};
+use hermod_wal::{
+    Batch,
+    disk::{SimDiskFault, SimFaultPlan},
+};
 
 use crate::sim::{Cluster, SEGMENT_BYTES, Shutdown, millis, secs};
 
@@ -157,6 +160,17 @@ fn i8_full_disks_on_all_nodes_mean_backpressure_until_space_returns() {
     // A successor can serve the backlog, so the sinks can free space.
     cluster.restart(0, Shutdown::PowerLoss);
     cluster.verify(0);
+
+    // Their cursors do not fit in what is left of the last segment, and take the reserve.
+    let segments = cluster.segments(0, 0).len();
+    while cluster.segments(0, 0).len() == segments {
+        let mut cursor = Batch::new();
+        cursor.set("cursor", &[1; 100]);
+        cursor.reserved();
+        let ticket = cluster.session().unwrap().log.append(cursor).unwrap();
+        cluster.run_until("the cursor is stored", |_| ticket.outcome().is_some());
+        ticket.outcome().unwrap().unwrap();
+    }
     cluster.heal();
     cluster.assert_converges();
 }

@@ -13,7 +13,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::capacity::reclaim::{ReclaimSchedule, SegmentReclaimer};
-use crate::disk::{FileAccessMode, is_out_of_space};
+use crate::disk::{DiskFile, FileAccessMode, is_out_of_space};
 use crate::format::file_name::LogFileName;
 use crate::lock::lock;
 use crate::segment::SpareFile;
@@ -54,7 +54,10 @@ pub(crate) fn create_urgent(
     bytes_min: u64,
     reserved: bool,
 ) -> io::Result<SpareFile> {
-    let min_bytes = u32::try_from(bytes_min)
+    // I8: a file for an oversized batch may follow the reserve's last one, and takes its place.
+    let is_oversized = bytes_min > u64::from(shared.segment_bytes);
+    let slack_bytes = u64::from(is_oversized) * u64::from(shared.pool.sizes.reserve_bytes);
+    let min_bytes = u32::try_from(bytes_min + slack_bytes)
         .unwrap_or(u32::MAX)
         .next_multiple_of(4096);
     let purpose = if reserved {
@@ -118,10 +121,12 @@ fn create_spare(
     );
     let paced = matches!(purpose, SpareFilePurpose::Ahead | SpareFilePurpose::Reserve);
     let pool = &shared.pool;
-    let number = {
+    let (number, is_initial_reserve) = {
         let mut spares = lock(&pool.spares);
         spares.next_file += 1;
-        spares.next_file
+        spares.reserve_attempts += usize::from(for_reserve);
+        let is_initial = for_reserve && spares.reserve_attempts <= pool.sizes.reserve_max;
+        (spares.next_file, is_initial)
     };
     // I8: leave enough space to complete the reserve.
     let reserved_bytes = if for_reserve {
@@ -129,7 +134,7 @@ fn create_spare(
     } else {
         pool.missing_reserve_bytes()
     };
-    if let Some(limit) = shared.limit_bytes()
+    if let Some(limit) = shared.limit_bytes(capacity.into(), for_reserve)
         && shared.disk_bytes() + u64::from(capacity) + reserved_bytes > limit
     {
         return Err(io::ErrorKind::QuotaExceeded.into());
@@ -138,10 +143,18 @@ fn create_spare(
         lock(&pool.spares).in_progress_bytes = u64::from(capacity);
     }
     let temp_path = LogFileName::Filling(number).path(&shared.dir);
-    let result = match allocation {
-        FileAllocationMode::ZeroFill => fill_file(shared, &temp_path, capacity, paced),
-        FileAllocationMode::Preallocate => allocate_file(shared, &temp_path, capacity),
+    let file = if is_initial_reserve {
+        shared.disk.open_initial_reserve(&temp_path)
+    } else {
+        shared.disk.open(&temp_path, FileAccessMode::Fill)
     };
+    let result = file.and_then(|file| {
+        match allocation {
+            FileAllocationMode::ZeroFill => fill_file(shared, &*file, capacity, paced)?,
+            FileAllocationMode::Preallocate => file.allocate(u64::from(capacity))?,
+        }
+        file.sync_data()
+    });
     let result = result.and_then(|()| {
         let path = LogFileName::Spare(number).path(&shared.dir);
         shared.disk.rename(&temp_path, &path)?;
@@ -164,19 +177,12 @@ fn create_spare(
     result
 }
 
-fn allocate_file(shared: &SharedLogState, path: &std::path::Path, capacity: u32) -> io::Result<()> {
-    let file = shared.disk.open(path, FileAccessMode::Fill)?;
-    file.allocate(u64::from(capacity))?;
-    file.sync_data()
-}
-
 fn fill_file(
     shared: &SharedLogState,
-    path: &std::path::Path,
+    file: &dyn DiskFile,
     capacity: u32,
     paced: bool,
 ) -> io::Result<()> {
-    let file = shared.disk.open(path, FileAccessMode::Fill)?;
     let mut offset = 0;
     while offset < capacity {
         let chunk_bytes = FILL_CHUNK_BYTES.min((capacity - offset) as usize);
@@ -192,7 +198,7 @@ fn fill_file(
             thread::sleep(started.elapsed().min(Duration::from_millis(20)));
         }
     }
-    file.sync_data()
+    Ok(())
 }
 
 /// Runs the capacity thread.

@@ -69,6 +69,12 @@ pub trait Disk: Send + Sync + Debug + 'static {
     fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn DiskLockGuard>>>;
     /// Opens a file.
     fn open(&self, path: &Path, access: FileAccessMode) -> io::Result<Arc<dyn DiskFile>>;
+    /// Opens a new file of the reserve that a log starts with. A disk whose spare files do not
+    /// outlast the log grants it even when it is full, in place of those that the last log had.
+    #[doc(hidden)]
+    fn open_initial_reserve(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        self.open(path, FileAccessMode::Fill)
+    }
     /// Renames a file within its directory; durable after `sync_dir`.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Creates a hard link to a file in the same directory; durable after `sync_dir`.

@@ -456,7 +456,7 @@ fn start(
         last,
         next_frame,
     } = recovered;
-    let mut state = LogMemoryState::new(&table, limits(options, segment_bytes));
+    let mut state = LogMemoryState::new(&table, limits(options, segment_bytes, listing));
     for (number, bytes) in &listing.live {
         state
             .live
@@ -525,10 +525,17 @@ fn report_damage(shared: &SharedLogState, damage: &crate::LogDamage) {
     );
 }
 
-fn limits(options: &LogOptions, segment_bytes: u32) -> LogSizeLimits {
+fn limits(options: &LogOptions, segment_bytes: u32, listing: &LogDirListing) -> LogSizeLimits {
     let table = segment_bytes as usize / 8;
+    let batch = segment_bytes as usize - TABLE_OFFSET - table - 3 * MARKER_BYTES;
+
+    // I9: what an earlier, larger segment holds must be able to move, and to become a dead letter.
+    let largest_file = listing.live.values().copied().max();
+    let earlier_bytes = largest_file.filter(|bytes| *bytes > u64::from(segment_bytes));
+
     LogSizeLimits {
-        batch: segment_bytes as usize - TABLE_OFFSET - table - 3 * MARKER_BYTES,
+        batch,
+        reserved_batch: batch + earlier_bytes.unwrap_or(0) as usize,
         pending: options.pending_bytes_max,
         tail: options.tail_bytes_max,
         table,

@@ -52,8 +52,6 @@ pub(crate) struct SharedLogState {
     /// Wakes the writer.
     pub(crate) writer_wakeup: Condvar,
     pub(crate) pool: SpareFilePool,
-    /// See [`Self::limit_bytes`].
-    raised_limit: AtomicU64,
     pub(crate) caches: LogReadCaches,
     pub(crate) readers: ReaderCursors,
     pub(crate) indexes: IndexFileStore,
@@ -109,9 +107,7 @@ impl SharedLogState {
     ) -> Self {
         let saved = listing.indexes.iter().copied();
         let indexes = IndexFileStore::new(Arc::clone(&disk), dir.clone(), saved);
-        let is_lowered = (listing.live.values()).any(|bytes| *bytes > u64::from(segment_bytes));
         Self {
-            raised_limit: AtomicU64::new(if is_lowered { u64::MAX } else { 0 }),
             dir,
             disk,
             recovery,
@@ -140,11 +136,8 @@ impl SharedLogState {
 
     /// Returns the total size of the log's files.
     pub(crate) fn disk_bytes(&self) -> u64 {
-        self.segment_file_bytes() + self.pool.bytes()
-    }
-
-    fn segment_file_bytes(&self) -> u64 {
-        self.state().live.values().map(|pin| pin.bytes).sum()
+        let live: u64 = self.state().live.values().map(|pin| pin.bytes).sum();
+        live + self.pool.bytes()
     }
 
     /// Returns whether a file is too large to be used again under the quota.
@@ -152,15 +145,19 @@ impl SharedLogState {
         self.pool.quota_bytes.is_some() && file_bytes > u64::from(self.segment_bytes)
     }
 
-    /// Returns how large the log's files may become.
+    /// Returns how large the log's files may become, with a new one of the given size.
     ///
-    /// I8: segments from before a lowered quota may fill it, and only further writes retire them. So
-    /// the limit starts half a quota above them, and follows them down to the quota.
-    pub(crate) fn limit_bytes(&self) -> Option<u64> {
+    /// I8: the large segments from before a lowered quota may fill it, and only further writes
+    /// retire them. So they leave half of the quota to other writes, and do not limit those that
+    /// retire them: the reserve's, and the copy of a large record.
+    pub(crate) fn limit_bytes(&self, new_file_bytes: u64, is_reserve: bool) -> Option<u64> {
         let quota = self.pool.quota_bytes?;
-        let needed = self.segment_file_bytes().saturating_add(quota / 2);
-        let previous = self.raised_limit.fetch_min(needed, Ordering::Relaxed);
-        Some(previous.min(needed).max(quota))
+        let state = self.state();
+        let files = state.live.values().map(|pin| pin.bytes);
+        let earlier_bytes: u64 = files.filter(|bytes| self.predates_quota(*bytes)).sum();
+
+        let is_exempt = self.predates_quota(new_file_bytes) || (is_reserve && earlier_bytes > 0);
+        (!is_exempt).then_some(quota.max(earlier_bytes + quota / 2))
     }
 
     /// I7: marks a segment's file so that it is never written, synced or recycled again.

@@ -296,7 +296,7 @@ impl LogSegmentWriter {
         } else if needed_bytes > 0 {
             match self.roll(needed_bytes, reserved, None) {
                 Ok(()) => {}
-                Err(SegmentRollError::OutOfSpace) => self.become_full(reserved),
+                Err(SegmentRollError::OutOfSpace) => self.become_full(needed_bytes, reserved),
                 Err(SegmentRollError::Failed(error)) => self.poison_log(&error),
             }
         }

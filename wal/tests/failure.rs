@@ -378,21 +378,45 @@ fn i8_a_quota_below_what_is_stored_has_space_again_once_that_is_delivered() {
 
         let log = disk.open_log(options(None)).unwrap();
         let [a, idle] = ["a", "idle"].map(|name| log.stream(name).unwrap());
-        if rng.random_bool(0.5) {
-            append(&log, idle, &[b"a dead letter"]);
+        let quota: u64 = rng.random_range(1..10) << 20;
+        // The larger two exceed a segment of that quota.
+        let dead_letter = vec![2; [10, quota as usize / 7, 3 << 20][rng.random_range(0..3)]];
+        let mut dead_letters = rng.random_range(0..2);
+        if dead_letters == 1 {
+            append(&log, idle, &[&dead_letter]);
         }
         for _ in 0..rng.random_range(0..12 << 20) / record.len() {
             append(&log, a, &[&record]);
         }
         log.close().unwrap();
 
-        let quota: u64 = rng.random_range(1..10) << 20;
         let log = disk.open_log(options(Some(quota))).unwrap();
         if rng.random_bool(0.5) {
             let mut group = QuotaGroup::default();
             group.streams.push(a);
             log.set_quota_group(group);
         }
+        if dead_letters == 1 && rng.random_bool(0.5) {
+            let fail_again = |batch: &mut Batch| {
+                batch.append(idle, &dead_letter);
+                batch.reserved();
+            };
+            commit_batch(&log, fail_again).unwrap();
+            dead_letters += 1;
+        }
+        let discard = || {
+            let kept = read_all(&log, idle, Seq::ZERO);
+            assert!(payloads(&kept) == vec![&dead_letter[..]; dead_letters]);
+            let trim = |batch: &mut Batch| {
+                batch.trim(idle, Seq(dead_letters as u64));
+                batch.reserved();
+            };
+            commit_batch(&log, trim).unwrap();
+        };
+        if dead_letter.len() == 3 << 20 {
+            discard();
+        }
+
         let deliver = || {
             let bounds = log.bounds(a).unwrap();
             let end = bounds.next.min(Seq(bounds.first.0 + 10));
@@ -407,6 +431,9 @@ fn i8_a_quota_below_what_is_stored_has_space_again_once_that_is_delivered() {
                 let appended = commit_batch(&log, |batch| batch.append(a, &record));
                 appended.or_else(|full| deliver().and(Err(full)))
             });
+        }
+        if dead_letter.len() == quota as usize / 7 {
+            discard();
         }
         wait_for(&format!("the quota to hold, with seed {seed}"), || {
             deliver().is_ok() && log.stats().disk_bytes <= quota

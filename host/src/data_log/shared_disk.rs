@@ -5,6 +5,7 @@
 //! groups then handle a used-up quota as they do a full disk (I8).
 
 use std::{
+    collections::HashSet,
     fs, io,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
@@ -37,8 +38,8 @@ const LARGEST_SEGMENTS: u64 = 32;
 /// A log keeps its newest segments even if they hold nothing that is needed.
 const KEPT_SEGMENTS: usize = 2;
 
-/// Replicas start no segment within this part of the quota.
-const HEADROOM_PARTS: u64 = 8;
+/// Files that exceed the quota may grow by this part of it, which includes the replicas' headroom.
+const EXCESS_PARTS: u64 = 4;
 
 /// The real file system, as either the node's own log or its replicas see it.
 #[derive(Debug)]
@@ -58,6 +59,8 @@ struct DiskUsage {
     node_log: Option<LogUsage>,
     /// How large the groups' files may become. `None` without a quota, and before the first measurement.
     limit_bytes: Option<u64>,
+    /// The segments that the first measurement found, and that are too large for the quota.
+    earlier_files: Option<Arc<HashSet<PathBuf>>>,
 }
 
 impl DiskUsage {
@@ -69,13 +72,13 @@ impl DiskUsage {
         (self.limit_bytes).map_or(u64::MAX, |limit| limit.saturating_sub(self.file_bytes()))
     }
 
-    /// I8: files that fill the quota at the start, as after it was lowered, are freed only by further
+    /// I8: files that exceed the quota at the start, as after it was lowered, are freed only by further
     /// writes. So the limit starts above them, and follows them down to the quota.
     fn next_limit(&self, quota: u64, previous: Option<u64>) -> u64 {
-        let headroom = quota / HEADROOM_PARTS;
-        let is_full = self.file_bytes() + headroom >= quota;
-        let limit = previous.unwrap_or(if is_full { u64::MAX } else { quota });
-        limit.min(self.file_bytes() + 2 * headroom).max(quota)
+        let is_exceeded = self.file_bytes() > quota;
+        let limit = previous.unwrap_or(if is_exceeded { u64::MAX } else { quota });
+        let needed = self.file_bytes() + quota / EXCESS_PARTS;
+        limit.min(needed).max(quota)
     }
 }
 
@@ -85,33 +88,43 @@ struct LogUsage {
     file_bytes: u64,
     /// The size of the segments. The newest is still being filled, and counts half.
     stored_bytes: u64,
+    /// The segments that count less than their size.
+    discounted: Vec<PathBuf>,
 }
 
 impl LogUsage {
-    /// Measures a log, of whose files those that it keeps when it is empty count at most `kept_max`.
-    fn measure(dir: PathBuf, kept_max: u64) -> Self {
+    /// Measures a log. The files that it keeps when it is empty count at most `kept_max`, and so do
+    /// the earlier ones. `None` stands for all.
+    fn measure(dir: PathBuf, kept_max: u64, earlier: Option<&HashSet<PathBuf>>) -> Self {
         let mut other_bytes = 0;
         let mut segments = Vec::new();
         for file in fs::read_dir(&dir).into_iter().flatten().flatten() {
             let bytes = file.metadata().map_or(0, |metadata| metadata.len());
             let name = file.file_name();
             if name.as_encoded_bytes().starts_with(b"segment-") {
-                segments.push((name, bytes));
+                segments.push((file.path(), bytes));
             } else {
                 other_bytes += bytes.min(kept_max);
             }
         }
 
         segments.sort_unstable();
-        for (_, bytes) in segments.iter_mut().rev().take(KEPT_SEGMENTS) {
-            *bytes = kept_max.min(*bytes);
+        let mut discounted = Vec::new();
+        for (age, (path, bytes)) in segments.iter_mut().rev().enumerate() {
+            let is_earlier = earlier.is_none_or(|earlier| earlier.contains(path));
+            if *bytes > kept_max && (age < KEPT_SEGMENTS || is_earlier) {
+                *bytes = kept_max;
+                discounted.push(path.clone());
+            }
         }
+
         let segment_bytes: u64 = segments.iter().map(|(_, bytes)| bytes).sum();
         let newest_bytes = segments.last().map_or(0, |(_, bytes)| *bytes);
         Self {
             dir,
             file_bytes: segment_bytes + other_bytes,
             stored_bytes: segment_bytes - newest_bytes.div_ceil(2),
+            discounted,
         }
     }
 }
@@ -134,7 +147,7 @@ impl SharedDisk {
         let mut cached = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
         let started = Instant::now();
         if started >= cached.1 {
-            let usage = self.measure(cached.0.limit_bytes);
+            let usage = self.measure(&cached.0);
             let free_bytes = self.real_free_bytes().min(usage.remaining_quota());
 
             // Large directories are measured less often, to spend about 2% of the time on it.
@@ -146,7 +159,7 @@ impl SharedDisk {
         cached.0.clone()
     }
 
-    fn measure(&self, previous_limit: Option<u64>) -> DiskUsage {
+    fn measure(&self, previous: &DiskUsage) -> DiskUsage {
         // I9: larger files predate the quota. Only further writes retire them, so they must leave
         // room for those.
         let kept_max = self
@@ -154,21 +167,28 @@ impl SharedDisk {
             .map_or(u64::MAX, |quota| quota / LARGEST_SEGMENTS);
 
         // The Raft log does not count: it shrinks only while the groups can write.
-        let groups = fs::read_dir(&self.replicas_dir)
+        let earlier = previous.earlier_files.as_deref();
+        let groups: Vec<LogUsage> = fs::read_dir(&self.replicas_dir)
             .into_iter()
             .flatten()
             .flatten()
             .filter(|entry| entry.file_name() != RAFT_LOG_DIRECTORY)
-            .map(|entry| LogUsage::measure(entry.path(), kept_max))
+            .map(|entry| LogUsage::measure(entry.path(), kept_max, earlier))
             .collect();
+        let earlier_files = previous.earlier_files.clone().unwrap_or_else(|| {
+            let discounted = groups.iter().flat_map(|group| &group.discounted);
+            Arc::new(discounted.cloned().collect())
+        });
 
         let is_shared = device_of(&self.log_dir) == device_of(&self.replicas_dir);
         let mut usage = DiskUsage {
             groups,
-            node_log: is_shared.then(|| LogUsage::measure(self.log_dir.clone(), u64::MAX)),
+            node_log: is_shared.then(|| LogUsage::measure(self.log_dir.clone(), u64::MAX, None)),
             limit_bytes: None,
+            earlier_files: Some(earlier_files),
         };
-        usage.limit_bytes = (self.quota_bytes).map(|quota| usage.next_limit(quota, previous_limit));
+        usage.limit_bytes =
+            (self.quota_bytes).map(|quota| usage.next_limit(quota, previous.limit_bytes));
         usage
     }
 
@@ -264,6 +284,7 @@ mod tests {
                 dir: PathBuf::new(),
                 file_bytes,
                 stored_bytes: 0,
+                discounted: Vec::new(),
             });
             *limit = Some(usage.next_limit(80, *limit));
             *limit
@@ -273,7 +294,7 @@ mod tests {
 
     #[test]
     fn i8_only_files_from_before_the_start_raise_the_limit_and_only_until_they_are_freed() {
-        assert_eq!(limits(&[69, 80, 500]), [80, 80, 80]);
+        assert_eq!(limits(&[80, 90, 500]), [80, 80, 80]);
         assert_eq!(limits(&[500, 520, 300, 50, 90]), [520, 520, 320, 80, 80]);
     }
 }

@@ -9,6 +9,7 @@ use crate::format::frame::OP_BYTES;
 use crate::format::relocation::RecordLocation;
 use crate::read::locate::{RecordLocator, SegmentAccessError, get_sealed};
 use crate::read::{SegmentLookup, read_from_segment};
+use crate::segment::index::IndexRun;
 use crate::segment::{ActiveSegment, SealedSegment};
 use crate::seq::SeqRange;
 use crate::shared::SharedLogState;
@@ -83,7 +84,8 @@ pub(crate) fn step(
             CompactionOutcome::Moved | CompactionOutcome::NothingToMove => {}
         }
     }
-    if borrows_reserve {
+    // A record from before a lowered quota can exceed the limit of other batches.
+    if borrows_reserve || compaction.batch.bytes() > bytes_max {
         compaction.batch.reserved();
     }
     compaction.commit(shared)
@@ -99,7 +101,7 @@ struct CompactionBatch {
     number: u64,
     /// `None` if the whole segment is unreadable.
     segment: Option<Arc<SealedSegment>>,
-    /// The largest batch that the log accepts. A larger one would be retried forever.
+    /// The largest batch that the log accepts, unless it is reserved.
     bytes_max: usize,
     spans_max: usize,
     /// Whether a record was left for the next step, because it would have exceeded `bytes_max`.
@@ -116,11 +118,14 @@ impl CompactionBatch {
     }
 
     /// Returns whether the segment's live records take at most a quarter of the reserve. The
-    /// writer may already have made that its active segment.
+    /// writer may already have made that its active segment. A record that is too large for any
+    /// segment gets a file of its own.
     fn fits_in_reserve(&self, shared: &SharedLogState, stream_ends: &[(StreamId, Seq)]) -> bool {
         let Some(segment) = &self.segment else {
             return false;
         };
+        let is_oversized =
+            |run: &IndexRun| run.first.next() == run.until && run.bytes as usize > self.bytes_max;
         let state = shared.state();
         let live = stream_ends.iter().map(|(stream, _)| {
             let contents = state
@@ -136,7 +141,9 @@ impl CompactionBatch {
                 .iter()
                 .chain(segment.index.moved_runs(*stream));
             let live = runs.filter(|run| first.is_some_and(|first| run.until > first));
-            live.map(|run| u64::from(run.bytes)).sum::<u64>()
+            live.filter(|run| !is_oversized(run))
+                .map(|run| u64::from(run.bytes))
+                .sum::<u64>()
         });
         let active_bytes = state
             .active

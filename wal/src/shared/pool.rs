@@ -136,6 +136,11 @@ impl SpareFilePool {
         lock(&self.spares).ready_bytes()
     }
 
+    /// Returns whether a file of at least this size is ready, outside the reserve.
+    pub(crate) fn has_ready(&self, bytes_min: u64) -> bool {
+        lock(&self.spares).has_ready(bytes_min)
+    }
+
     /// Returns the total size of the reserve files.
     pub(crate) fn reserve_bytes(&self) -> u64 {
         lock(&self.spares).reserve_bytes()

@@ -38,6 +38,8 @@ pub(crate) enum LogPhase {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogSizeLimits {
     pub(crate) batch: usize,
+    /// The largest batch that may use the reserve.
+    pub(crate) reserved_batch: usize,
     pub(crate) pending: usize,
     pub(crate) tail: usize,
     pub(crate) table: usize,

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use super::roll::file_bytes_min;
 use super::{IDLE_MARKER_DELAY, LogSegmentWriter, SegmentRollError};
 use crate::AppendError;
 use crate::disk::is_out_of_space;
@@ -47,7 +48,7 @@ impl LogSegmentWriter {
         }
         match self.roll(0, true, None) {
             Ok(()) => {}
-            Err(SegmentRollError::OutOfSpace) => self.become_full(false),
+            Err(SegmentRollError::OutOfSpace) => self.become_full(0, false),
             Err(SegmentRollError::Failed(error)) => self.poison_log(&error),
         }
     }
@@ -79,12 +80,13 @@ impl LogSegmentWriter {
     }
 
     /// I8: no file is available, so pending batches are rejected. With `reserved`, this includes
-    /// those that may use the reserve.
-    pub(super) fn become_full(&mut self, reserved: bool) {
+    /// those that may use the reserve. The next of them has `needed_bytes`.
+    pub(super) fn become_full(&mut self, needed_bytes: usize, reserved: bool) {
         self.shared.pool.mark_out_of_space();
         let failed = {
             let mut state = self.shared.state();
-            if self.shared.pool.ready_bytes() > 0 {
+            let bytes_min = file_bytes_min(&state.durable_table().encode(), needed_bytes);
+            if self.shared.pool.has_ready(bytes_min) {
                 // A file became ready in the meantime, and capacity waiters may already have been
                 // woken.
                 return;
@@ -96,6 +98,8 @@ impl LogSegmentWriter {
         };
         tracing::warn!(dir = %self.shared.dir.display(), batches = failed.len(), "the log is full");
         self.notify_failed(&failed, AppendError::Full);
+        // A smaller file may be ready, which reopens the log for smaller batches.
+        self.shared.pool.wake();
         if reserved {
             // Stream declarations have no waiter to fail, so they stay queued until there is space.
             let state = self.shared.state();

@@ -10,13 +10,18 @@ use crate::format::file_name::LogFileName;
 use crate::segment::{ActiveSegment, NewSegmentPosition, SpareFile, activate};
 use crate::shared::erasure::SealRequest;
 
+/// Returns the size of the smallest segment with this table and this many frame bytes.
+pub(super) fn file_bytes_min(table: &[u8], frame_bytes: usize) -> u64 {
+    (TABLE_OFFSET + table.len() + frame_bytes + 2 * MARKER_BYTES) as u64
+}
+
 impl LogSegmentWriter {
     /// Seals the active segment before it is full.
     pub(super) fn seal_segment(&mut self, request: SealRequest) {
         match self.roll(0, false, Some(request.file)) {
             // The erasure may have stopped waiting.
             Ok(()) => request.sealed.send(self.active.header.number).unwrap_or(()),
-            Err(SegmentRollError::OutOfSpace) => self.become_full(false),
+            Err(SegmentRollError::OutOfSpace) => self.become_full(0, false),
             Err(SegmentRollError::Failed(error)) => self.poison_log(&error),
         }
     }
@@ -73,7 +78,7 @@ impl LogSegmentWriter {
         table: &[u8],
         offered: Option<SpareFile>,
     ) -> Result<ActiveSegment, SegmentRollError> {
-        let bytes_min = (TABLE_OFFSET + table.len() + needed_bytes + 2 * MARKER_BYTES) as u64;
+        let bytes_min = file_bytes_min(table, needed_bytes);
         let spare = match offered {
             Some(file) if u64::from(file.capacity) >= bytes_min => file,
             too_small => {

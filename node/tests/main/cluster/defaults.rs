@@ -1,12 +1,12 @@
 //! Which workflows get the cluster buffer, and how it follows the node's settings.
 
-use std::{fs, io::Read as _, path::Path, process::Command};
+use std::{fs, io::Read as _, path::Path, process::Command, sync::atomic::Ordering};
 
 use hermod_sdk::testkit::server::free_port;
 use hermod_testkit::PostgresTestServer;
 use serde_json::{Value, json};
 
-use super::SECRET;
+use super::{MockHttpService, SECRET};
 use crate::{
     documents::{lines, webhook_to_file},
     platform::{TestPlatform, list_files, post},
@@ -218,6 +218,44 @@ fn i9_a_quota_below_the_size_of_earlier_segments_stalls_no_group() {
     );
     for path in ["in", "later"].repeat(10) {
         assert_eq!(post(platform.node.address, path, &body), 200, "{path}");
+    }
+}
+
+#[test]
+#[ignore = "long: writes more than the quota"]
+fn i9_a_message_above_the_limit_of_a_lowered_quota_becomes_a_dead_letter() {
+    for buffer in ["cluster", "file"] {
+        let directory = tempfile::tempdir().unwrap();
+        let [address, secret] = cluster_arguments(directory.path());
+        let mut platform = TestPlatform::start(directory.path(), &[&address, &secret]);
+        let service = MockHttpService::default();
+        let port = service.start();
+        let source = ("webhook", json!({"path": "in", "body_bytes_max": 10 << 20}));
+        let sink = ("http", json!({"url": format!("http://127.0.0.1:{port}")}));
+        let mut large = bundle("large", 3, &source, &sink);
+        large["workflow"]["buffer"] = json!({"type": buffer});
+        large["workflow"]["acknowledge"] = "durable".into();
+        platform.run(&large);
+        service.unavailable.store(true, Ordering::SeqCst);
+        assert_eq!(post(platform.node.address, "in", &vec![b'x'; 9 << 20]), 200);
+
+        platform.restart_with(directory.path(), &[&address, &secret, "--data-quota=64MiB"]);
+        service.rejecting.store(true, Ordering::SeqCst);
+        service.unavailable.store(false, Ordering::SeqCst);
+
+        wait_for("the dead letter", || {
+            let page = platform.call("GET", "/api/workflows/large/dead-letters", &Value::Null);
+            page.json()["data"][0]["kind"] == "rejected"
+        });
+
+        // More than the quota passes the dead letter, which has to move.
+        service.rejecting.store(false, Ordering::SeqCst);
+        for _ in 0..150 {
+            wait_for("space", || {
+                post(platform.node.address, "in", &vec![b'y'; 1 << 20]) == 200
+            });
+        }
+        assert_eq!(status(&platform, "large")["dead_letters"], 1);
     }
 }
 

@@ -37,6 +37,8 @@ pub(crate) struct SpareInventory {
     /// Size of the file that the capacity thread is creating or deleting.
     pub(crate) in_progress_bytes: u64,
     pub(crate) next_file: u64,
+    /// How many files the log has set out to create for the reserve.
+    pub(crate) reserve_attempts: usize,
     pub(crate) wake_requested: bool,
     pub(crate) stop: bool,
     /// Whether to create files ahead of the writer. Stays off until it has written enough to
@@ -62,6 +64,7 @@ impl SpareInventory {
             checked_out_bytes: 0,
             in_progress_bytes: 0,
             next_file: 0,
+            reserve_attempts: 0,
             wake_requested: false,
             stop: false,
             prefill: false,
@@ -82,6 +85,10 @@ impl SpareInventory {
 
     pub(crate) fn ready_bytes(&self) -> u64 {
         total_bytes(&self.ready)
+    }
+
+    pub(crate) fn has_ready(&self, bytes_min: u64) -> bool {
+        (self.ready.iter()).any(|file| u64::from(file.capacity) >= bytes_min)
     }
 
     pub(crate) fn reserve_bytes(&self) -> u64 {

@@ -91,7 +91,12 @@ impl LogMemoryState {
         {
             return Err(AppendError::Failed);
         }
-        let (bytes, max) = (batch.bytes(), self.limits.batch);
+        let bytes = batch.bytes();
+        let max = if batch.reserved {
+            self.limits.reserved_batch
+        } else {
+            self.limits.batch
+        };
         if bytes > max {
             return Err(AppendError::TooLarge { bytes, max });
         }
