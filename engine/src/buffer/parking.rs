@@ -105,6 +105,15 @@ impl ParkingLot {
         !self.only_replays || record.replay_of.is_some()
     }
 
+    /// Returns a key's stream with the position of its oldest record. Before that, the stream may still
+    /// have those of another key.
+    pub(crate) fn stream(&self, key: u64) -> Option<(ParkedStream, u64)> {
+        let queue = self.queues.get(&key)?;
+        let loaded = queue.loaded.values().next();
+        let head = loaded.map_or(queue.unread.start, |record| record.position);
+        Some((queue.stream.clone(), head))
+    }
+
     /// Returns the stream of each key.
     pub(crate) fn streams(&self) -> impl Iterator<Item = ParkedStream> {
         self.queues.values().map(|queue| queue.stream.clone())

@@ -270,6 +270,7 @@ impl KeyedDelivery {
                     self.accept(work).await?;
                 }
                 Ok(()) = self.earlier_keys.changed(), if self.parking.has_earlier_keys() => self.hold_earlier_keys(),
+                Some(found) = self.parking.next_found() => self.parking.follow(found?, self.scheduler.queues_mut()).await?,
                 Ok(()) = controls.changed() => {
                     let requests = *controls.borrow_and_update();
                     if mem::replace(&mut retry_requests, requests) != requests {

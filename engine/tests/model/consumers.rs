@@ -1,15 +1,16 @@
 //! Consumers of a queue that are slow, crash and answer late, while the engine loses power at its limits.
 
+mod edits;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::ErrorKind,
     num::NonZeroU64,
-    sync::Arc,
     time::Duration,
 };
 
 use hermod_engine::{
-    SinkPlan, Workflow,
+    BufferPlan, Workflow,
     internal::{
         EngineLimits, GatedFormat, QueueError, QueueRequest, QueueResponse, ReceiptError,
         ReceiptUpdate, ReceiveOptions, ReceivedMessage,
@@ -19,7 +20,6 @@ use hermod_sdk::{Message, OutputFormat, RequestUnit, Secret, internal::QueueSett
 use hermod_testkit::{is_long_run, sweep_seeds};
 use hermod_wal::disk::{SimDisk, SimDiskFault, SimFaultPlan};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
-use serde_json::json;
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep},
@@ -30,10 +30,7 @@ use super::{
     per_key::{KeyedScenario, until},
     service::KeyedService,
 };
-use crate::{
-    kit::{edge, node, open_log},
-    lookups::DoublingLookup,
-};
+use crate::kit::open_log;
 
 /// A visibility timeout that outlasts a test. Simulated minutes can pass during one real disk write.
 const HIDDEN: Duration = Duration::from_hours(12);
@@ -461,95 +458,6 @@ fn i1_a_receive_is_repeated_after_a_crash() {
     });
 }
 
-/// Has consumers hold the keys 0 and 1, and then adds a step and messages with further numbers.
-fn edit_while_held(
-    parked_keys: usize,
-    step: (&str, serde_json::Value),
-    numbers: &[u64],
-) -> (KeyedScenario, Vec<ReceivedMessage>) {
-    let mut scenario = scenario(3, 2, |_| ());
-    scenario.set("shard_key", "n");
-    scenario.limits.parked_keys = parked_keys;
-    let mut held = Vec::new();
-    scenario.run(async |workflow| held = receive_exactly(workflow, 2).await);
-
-    let graph = &mut scenario.plan.graph;
-    graph.nodes.push(node("step", step.0, "", step.1));
-    graph.edges = vec![edge("source", "step", ""), edge("step", "to-out", "")];
-    let message = |n: &u64| Message::new(n.to_string(), json!({"n": n}).to_string());
-    scenario.source.add(numbers.iter().map(message));
-    (scenario, held)
-}
-
-#[test]
-fn i14_an_edit_holds_only_the_keys_that_it_gives_to_held_messages() {
-    for parked_keys in [0, 1, 8] {
-        let step = ("mapping", json!({"vrl": "if .n == 1 { .n = 7 }"}));
-        let (scenario, held) = edit_while_held(parked_keys, step, &[7, 2, 7, 3]);
-
-        for free in [3, 5] {
-            scenario.run(async |workflow| {
-                let passed = receive_exactly(workflow, 1).await;
-                assert_eq!(seqs(&passed), [free], "{parked_keys} keys");
-                update(workflow, &passed[0], None).await.unwrap();
-                // Keys are parked meanwhile.
-                sleep(Duration::from_mins(2)).await;
-            });
-        }
-        scenario.run(async |workflow| {
-            until_read(workflow, 6).await;
-            assert!(receive(workflow, 1, HIDDEN, SECOND).await.is_empty());
-            let reason = workflow.flows()[0].bottleneck.clone().unwrap();
-            assert!(
-                parked_keys < 8 || reason.contains("before an edit"),
-                "{reason}"
-            );
-
-            update(workflow, &held[1], None).await.unwrap();
-            assert_eq!(seqs(&receive_exactly(workflow, 1).await), [2]);
-        });
-    }
-}
-
-#[test]
-fn i14_a_key_that_an_edit_holds_is_parked_once_it_fills_the_look_ahead() {
-    let step = ("mapping", json!({"vrl": "if .n == 1 { .n = 7 }"}));
-    let numbers: Vec<u64> = [7; 40].into_iter().chain([2]).collect();
-    let (mut scenario, held) = edit_while_held(8, step, &numbers);
-    scenario.limits.lookahead_records = 10;
-    scenario.limits.window_records = 10;
-    scenario.plan.sinks[0].delivery.batch.messages = 1;
-
-    scenario.run(async |workflow| assert_eq!(seqs(&receive_exactly(workflow, 1).await), [42]));
-    scenario.run(async |workflow| {
-        assert!(receive(workflow, 1, HIDDEN, 60 * SECOND).await.is_empty());
-        update(workflow, &held[1], None).await.unwrap();
-        assert_eq!(seqs(&receive_exactly(workflow, 1).await), [2]);
-    });
-}
-
-#[test]
-fn i14_a_lookup_that_fails_for_a_held_message_holds_new_ones_only_until_it_is_deleted() {
-    for parked_keys in [0, 8] {
-        let step = json!({"source": "doubles", "keys": ["n"], "to": "twice"});
-        let (mut scenario, held) = edit_while_held(parked_keys, ("lookup", step), &[2]);
-        let doubles = DoublingLookup::default();
-        doubles.fail_on(0.into());
-        let source = SinkPlan::for_lookup("doubles", "memory", Arc::new(doubles));
-        scenario.plan.sinks.push(source);
-
-        scenario.run(async |workflow| {
-            until_read(workflow, 3).await;
-            assert!(receive(workflow, 1, HIDDEN, 100 * SECOND).await.is_empty());
-            assert_eq!(workflow.flows()[0].blocking_seq, None);
-
-            update(workflow, &held[0], None).await.unwrap();
-            assert_eq!(seqs(&receive_exactly(workflow, 1).await), [2]);
-            assert_eq!(workflow.status().reason, None);
-        });
-    }
-}
-
 #[test]
 fn i8_a_journal_that_the_disk_refuses_is_reported_and_loses_nothing() {
     let scenario = scenario(2, 4, |_| ());
@@ -721,4 +629,36 @@ fn i8_consumers_can_empty_a_queue_that_has_filled_the_disk() {
             assert!(messages.iter().all(|message| deleted.insert(message.seq)));
         }
     });
+}
+
+#[test]
+fn i8_more_postponed_keys_than_can_be_parked_hold_the_source_at_the_quota_and_say_so() {
+    for max_backlog_bytes in [None, Some(200_000)] {
+        let mut scenario = scenario(3, 3, |queue| queue.max_backlog_bytes = max_backlog_bytes);
+        scenario.limits.parked_keys = 2;
+        scenario.plan.buffer = BufferPlan::File {
+            bytes_max: Some(600_000),
+        };
+        let message = |n: usize| Message::new(n.to_string(), "x".repeat(20_000)).with_key("other");
+
+        scenario.run(async |workflow| {
+            let mut postponed = receive_exactly(workflow, 3).await;
+            for n in 0..50 {
+                scenario.source.add([message(n)]);
+                let started = Instant::now();
+                loop {
+                    if let [received] = &receive(workflow, 1, HIDDEN, 60 * SECOND).await[..] {
+                        update(workflow, received, None).await.unwrap();
+                        break;
+                    }
+                    let (flows, status) = (format!("{:?}", workflow.flows()), workflow.status());
+                    assert!(started.elapsed() < PATIENCE, "{n}: {flows} {status:?}");
+                    if flows.contains("2 keys are parked") && status.reason.is_some() {
+                        update_all(workflow, &std::mem::take(&mut postponed), None).await;
+                    }
+                }
+            }
+            assert_eq!(postponed.is_empty(), max_backlog_bytes.is_none());
+        });
+    }
 }

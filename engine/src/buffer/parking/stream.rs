@@ -1,5 +1,5 @@
 //! Reads a stream of parked records. Its own sequence numbers are called *positions*, to tell them
-//! from those of the buffer. Every method blocks on disk I/O.
+//! from those of the buffer. Every method that is not async blocks on disk I/O.
 
 use std::ops::Range;
 
@@ -128,13 +128,32 @@ impl ParkedStream {
         Ok(None)
     }
 
+    /// Like [`Self::read_undamaged`], on a thread that may block.
+    pub(crate) async fn read_from(
+        &self,
+        position: u64,
+        limit: LogReadLimit,
+    ) -> Result<Option<(u64, Vec<ParkedRecord>)>, ParkedReadError> {
+        let stream = self.clone();
+        tokio::task::spawn_blocking(move || stream.read_undamaged(position, limit)).await?
+    }
+
     /// Returns the position of the first undamaged record whose sequence number fails a test, or
     /// else the end. The records that pass it must come first.
     pub(crate) fn partition_point(
         &self,
         passes: impl Fn(u64) -> bool,
     ) -> Result<u64, ParkedReadError> {
-        let mut unknown = self.positions();
+        self.partition_point_from(self.positions().start, passes)
+    }
+
+    /// Like [`Self::partition_point`], but ignores the records before a position.
+    pub(crate) fn partition_point_from(
+        &self,
+        start: u64,
+        passes: impl Fn(u64) -> bool,
+    ) -> Result<u64, ParkedReadError> {
+        let mut unknown = start..self.positions().end;
         let mut point = unknown.end;
         while !unknown.is_empty() {
             let middle = unknown.start.midpoint(unknown.end);

@@ -26,7 +26,10 @@ use self::{
     attempts::AttemptTable, edits::EditComparison, journal::QueueJournal, receipt::ReceiptIssuer,
     receiving::WaitingPoll,
 };
-use super::{KeyedDelivery, feed::FeedRequests, is_stop, queues::QueueBlockage, record::KEYLESS};
+use super::{
+    KeyedDelivery, feed::FeedRequests, is_stop, queues::QueueBlockage, record::KEYLESS,
+    status::EDIT_WAIT,
+};
 use crate::{
     buffer::WorkflowBuffer,
     delivery::{
@@ -128,6 +131,7 @@ impl ConsumerQueue {
                 Ok(()) = self.keyed.earlier_keys.changed(), if self.keyed.parking.has_earlier_keys() => self.keyed.hold_earlier_keys(),
                 Ok(()) = controls.changed() => {}
                 Ok(()) = drain.changed() => {}
+                Some(found) = self.keyed.parking.next_found() => self.keyed.parking.follow(found?, self.keyed.scheduler.queues_mut()).await?,
                 Some(chunk) = self.edit.next() => self.edit.compare(chunk?, &delivery),
                 () = sleep_until(wake_at.unwrap_or(now)), if wake_at.is_some() => {}
             }
@@ -290,6 +294,9 @@ impl ConsumerQueue {
             return None;
         }
 
+        if self.edit.is_running() || self.keyed.parking.is_searching() {
+            return Some(EDIT_WAIT.to_owned());
+        }
         if queues.has_held_key() {
             return Some(
                 "some keys wait until messages from before an edit or a handover are deleted"

@@ -1,13 +1,14 @@
 //! Moves records between the queues and the sink's [`ParkingLot`].
 //!
-//! [`policy`] chooses the keys, and [`packing`] what is stored. [`moves`] finds the keys that must wait
-//! for parked ones after an edit, and [`buffered_moves`] has those that wait for others.
+//! [`policy`] chooses the keys, and [`packing`] what is stored. [`moves`] has the keys that must wait
+//! for parked ones after an edit, which a [`search`] finds, and [`buffered_moves`] has those that wait for others.
 
 mod buffered_moves;
 mod moves;
 mod packing;
 mod policy;
 mod review;
+mod search;
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -25,16 +26,16 @@ use super::{
     window::UnsettledRecord,
 };
 use crate::{
-    buffer::parking::{ParkedReadError, ParkingLot, ParkingRefusal},
+    buffer::parking::{ParkingLot, ParkingRefusal},
     delivery::{SinkDelivery, reload::ParkedEvaluator},
     primitives::{
         gates::{FormatGates, GatedFormat},
         stop::StopReason,
     },
-    storage::parked::ParkedRecord,
 };
 use buffered_moves::BufferedMoves;
-use moves::{KeyMoves, may_have_moved};
+use moves::KeyMoves;
+use search::{FoundMoves, MoveSearch};
 
 pub(super) use buffered_moves::BufferedMove;
 pub(super) use policy::KeyLoad;
@@ -43,9 +44,9 @@ pub(super) use review::ParkingSubjects;
 /// How many records of a key are loaded at once, unless a request takes more or many keys are parked.
 const LOAD_RECORDS: usize = 256;
 
-const SCAN_LIMIT: LogReadLimit = LogReadLimit {
-    records: 256,
-    bytes: 1 << 20,
+const ONE_RECORD: LogReadLimit = LogReadLimit {
+    records: 1,
+    bytes: 1,
 };
 
 /// The share of the quota from which a source's next batch may not fit.
@@ -60,6 +61,10 @@ pub(super) struct KeyParking {
     gates: Option<FormatGates>,
     keys_max: usize,
     moves: KeyMoves,
+    search: MoveSearch,
+    /// From this sequence number on, the records that an earlier run has parked wait for the search.
+    /// If that fails, they wait for all earlier ones.
+    unsearched_from: Option<u64>,
     buffered_moves: BufferedMoves,
     is_suspended: bool,
     /// The keys that a previous owner still has.
@@ -83,6 +88,8 @@ impl KeyParking {
         keys_max: usize,
     ) -> Self {
         Self {
+            search: MoveSearch::new(delivery.clone(), issuer.clone()),
+            unsearched_from: None,
             delivery,
             issuer,
             lot,
@@ -167,9 +174,13 @@ impl KeyParking {
         self.update_holds(queues);
     }
 
-    /// Sets whether to park nothing, because that would run steps whose lookups may hang.
+    /// Sets whether to park nothing, because the new steps are being tried on those messages already.
     pub(super) fn suspend(&mut self, is_suspended: bool) {
         self.is_suspended = is_suspended;
+    }
+
+    pub(super) fn is_searching(&self) -> bool {
+        self.search.affected_from().is_some()
     }
 
     /// Holds the new keys of messages in the buffer, until those are settled or parked.
@@ -182,7 +193,7 @@ impl KeyParking {
         self.update_holds(queues);
     }
 
-    /// Queues the keys that earlier runs have parked, and finds those that edits have moved since.
+    /// Queues the keys that earlier runs have parked, and looks for those that edits have moved since.
     pub(super) async fn restore(&mut self, queues: &mut KeyedQueues) -> Result<(), StopReason> {
         let Some(lot) = &self.lot else { return Ok(()) };
         let mut definitions = BTreeSet::new();
@@ -205,21 +216,44 @@ impl KeyParking {
         }
 
         for stream in lot.streams().collect::<Vec<_>>() {
-            let mut position = 0;
-            loop {
-                let stream = stream.clone();
-                let read = tokio::task::spawn_blocking(move || {
-                    stream.read_undamaged(position, SCAN_LIMIT)
-                });
-                let Some((first, records)) = read.await.map_err(ParkedReadError::from)?? else {
-                    break;
-                };
-                position = first + records.len() as u64;
-                if !self.find_moves(&records, queues).await? {
-                    break;
-                }
+            if let Some((_, records)) = stream.read_from(0, ONE_RECORD).await? {
+                self.search.add(&records[0], lot);
             }
         }
+        self.unsearched_from = self.search.affected_from();
+        self.continue_search(queues);
+        Ok(())
+    }
+
+    /// Waits for the moves of parked records. Returns `None` if none are searched for.
+    ///
+    /// # Cancel safety
+    /// No result is lost if the future is dropped.
+    pub(super) async fn next_found(&mut self) -> Option<Result<FoundMoves, StopReason>> {
+        self.search.next().await
+    }
+
+    /// Holds the keys that a search has found, and lets the others continue.
+    pub(super) async fn follow(
+        &mut self,
+        found: FoundMoves,
+        queues: &mut KeyedQueues,
+    ) -> Result<(), StopReason> {
+        if !self.moves.merge(found.moves) || found.has_barriers || found.has_timed_out {
+            queues.fence();
+        }
+        if !queues.is_fenced() {
+            self.unsearched_from = None;
+        }
+
+        let waiting = queues.unadmitted().map(|it| (it.id.seq, it.key));
+        let disputed = Box::pin(self.moves.disputed(&self.delivery, waiting)).await?;
+        for ticket in queues.unadmitted() {
+            if disputed.contains(&ticket.id.seq) {
+                ticket.key = BARRIERS;
+            }
+        }
+        self.continue_search(queues);
         Ok(())
     }
 
@@ -271,7 +305,7 @@ impl KeyParking {
         }
 
         self.publish();
-        if !self.moves.is_empty() {
+        if !self.moves.is_empty() || self.unsearched_from.is_some() {
             self.update_holds(scheduler.queues_mut());
         }
         scheduler.queues_mut().admit();
@@ -287,40 +321,40 @@ impl KeyParking {
         if self.moves.is_empty() {
             return Ok(BTreeSet::new());
         }
+        let records = records.iter().map(|record| (record.id.seq, record.key));
         Box::pin(self.moves.disputed(&self.delivery, records)).await
     }
 
-    /// Notes the moves of records in log order. Returns whether later ones may have moved too.
-    async fn find_moves(
-        &mut self,
-        records: &[ParkedRecord],
-        queues: &mut KeyedQueues,
-    ) -> Result<bool, StopReason> {
-        let evaluator = ParkedEvaluator {
-            delivery: &self.delivery,
-            backlog_update: self.lot().map_or(0, ParkingLot::backlog_update),
-        };
-        if !records
-            .first()
-            .is_some_and(|first| may_have_moved(evaluator, &self.issuer, first))
-        {
-            return Ok(false);
+    /// Searches the records that are due. The messages of later steps wait for that (I4).
+    fn continue_search(&mut self, queues: &mut KeyedQueues) {
+        if let Some(lot) = &self.lot {
+            self.search.start(lot);
         }
+        self.update_holds(queues);
+        queues.await_search(self.search.affected_from());
+    }
 
-        let is_known = Box::pin(self.moves.add(evaluator, &self.issuer, records)).await?;
-        if !is_known {
-            queues.fence();
-        }
-        Ok(is_known)
+    fn are_moves_known(&self) -> bool {
+        self.moves.are_known() && !self.is_searching()
     }
 
     fn update_holds(&mut self, queues: &mut KeyedQueues) {
         let lot = self.lot.as_ref();
         let mut holds: HashMap<u64, u64> = self.moves.holds(|key| lot?.oldest_seq(key));
-        for (&key, &version) in self.buffered_moves.holds() {
-            let held_from = holds.entry(key).or_insert(version);
-            *held_from = version.min(*held_from);
+
+        let parked = || lot.into_iter().flat_map(ParkingLot::definitions);
+        let is_searching = self.is_searching();
+        self.unsearched_from.take_if(|from| {
+            let mut oldest = parked().filter_map(|(key, _)| lot?.oldest_seq(key));
+            !is_searching && oldest.all(|seq| seq >= *from)
+        });
+        let unsearched = parked().map_while(|(key, _)| Some((key, self.unsearched_from?)));
+        let buffered = self.buffered_moves.holds().iter();
+        for (key, from) in unsearched.chain(buffered.map(|(key, from)| (*key, *from))) {
+            let held_from = holds.entry(key).or_insert(from);
+            *held_from = from.min(*held_from);
         }
+
         holds.extend(self.earlier_keys.iter().map(|key| (*key, 0)));
         queues.hold(holds);
     }

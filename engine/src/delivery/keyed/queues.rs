@@ -35,7 +35,7 @@ const RUN_KEYS_MAX: usize = 16;
 pub(super) enum QueueBlockage {
     /// All earlier records must be settled first.
     Order,
-    /// The steps were edited, so all earlier records must be settled or parked.
+    /// The steps were edited, so all earlier records must be settled, or parked and searched.
     Edit,
     Capacity,
 }
@@ -69,6 +69,8 @@ pub(super) struct KeyedQueues {
     era: KeyEra,
     /// Whether the next era must wait until the queues are empty.
     is_fenced: bool,
+    /// From this sequence number on, another version waits until the moves of parked keys are known.
+    searched_from: u64,
     holds: HashMap<u64, u64>,
     /// How many keys have records that wait for a hold.
     held_keys: usize,
@@ -128,6 +130,7 @@ impl KeyedQueues {
             ready: BTreeMap::new(),
             era: KeyEra::default(),
             is_fenced: false,
+            searched_from: u64::MAX,
             holds: HashMap::new(),
             held_keys: 0,
             unparked: Tally::default(),
@@ -451,7 +454,7 @@ impl KeyedQueues {
             || (is_edited && self.is_fenced)
         {
             Some(QueueBlockage::Order)
-        } else if is_edited && self.unparked.records > 0 {
+        } else if is_edited && (self.unparked.records > 0 || next.id.seq >= self.searched_from) {
             Some(QueueBlockage::Edit)
         } else {
             // The parts of a message are in memory anyway, and are better parked together.

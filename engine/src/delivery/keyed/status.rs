@@ -33,6 +33,9 @@ const LOG_INTERVAL: Duration = Duration::from_hours(1);
 
 const KEY_CHARS_MAX: usize = 100;
 
+pub(super) const EDIT_WAIT: &str =
+    "new messages wait while the edited steps, with their lookups, are tried on the earlier ones";
+
 /// A request whose error is in the sink's status until its first record is settled.
 struct FailingRequest {
     /// `None` for a table event, which cannot be evicted.
@@ -151,6 +154,7 @@ impl KeyedStatus {
         let bottleneck = match oldest {
             _ if delivery.flow.is_paused() => None,
             _ if pool.is_down() && parking.keys() == 0 => None,
+            _ if parking.is_searching() => Some(EDIT_WAIT.to_owned()),
             Some(FailingRequest {
                 key: Some(key),
                 is_batch,

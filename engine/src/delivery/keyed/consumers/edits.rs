@@ -54,6 +54,11 @@ pub(super) struct RehearsedChunk {
 }
 
 impl EditComparison {
+    /// Returns whether the new steps are being tried, rather than some deletes awaited.
+    pub(super) fn is_running(&self) -> bool {
+        !self.rehearsal.is_empty()
+    }
+
     /// Starts to compare some more messages, or ends the wait if none is left.
     pub(super) async fn advance(&mut self, keyed: &mut KeyedDelivery) -> Result<(), StopReason> {
         loop {
@@ -81,6 +86,10 @@ impl EditComparison {
             let chunk: Vec<u64> = seqs.take(count).collect();
             if !chunk.is_empty() {
                 return Box::pin(self.start(&keyed.delivery, from, &chunk)).await;
+            }
+
+            if keyed.parking.is_searching() {
+                return Ok(());
             }
 
             self.remaining = None;

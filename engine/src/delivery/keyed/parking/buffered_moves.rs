@@ -2,7 +2,9 @@
 //!
 //! Such a later message must not be parked, because a restart would load it before the earlier one is read.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
+
+use crate::delivery::keyed::record::RecordTicket;
 
 /// An unsettled message that later steps would give other keys.
 pub(in crate::delivery::keyed) struct BufferedMove {
@@ -18,11 +20,23 @@ pub(super) struct BufferedMoves {
     moves: Vec<BufferedMove>,
     /// From which sequence number on the records of a key must wait.
     holds: HashMap<u64, u64>,
+    /// The keys that others wait for.
+    awaited: HashSet<u64>,
 }
 
 impl BufferedMoves {
     pub(super) fn holds(&self) -> &HashMap<u64, u64> {
         &self.holds
+    }
+
+    pub(super) fn may_park(&self, ticket: &RecordTicket) -> bool {
+        (self.holds.get(&ticket.key)).is_none_or(|from| ticket.id.seq < *from)
+    }
+
+    /// Returns whether parking a key does any good. Keys that an edit swaps wait for each other's
+    /// earlier records, so those are parked first.
+    pub(super) fn has_parkable(&self, key: u64) -> bool {
+        !self.holds.contains_key(&key) || self.awaited.contains(&key)
     }
 
     pub(super) fn extend(&mut self, moves: impl Iterator<Item = BufferedMove>) {
@@ -43,6 +57,9 @@ impl BufferedMoves {
     }
 
     fn update_holds(&mut self) {
+        let old_keys = self.moves.iter().flat_map(|moved| &moved.old_keys);
+        self.awaited = old_keys.copied().collect();
+
         self.holds = HashMap::new();
         // Earlier versions come first.
         for moved in &self.moves {

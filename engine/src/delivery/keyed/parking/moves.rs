@@ -17,7 +17,7 @@ use crate::{
     buffer::BufferEntry,
     delivery::{
         SinkDelivery,
-        keyed::{record::BARRIERS, tickets::TicketIssuer, window::UnsettledRecord},
+        keyed::{record::BARRIERS, tickets::TicketIssuer},
         reload::{ParkedEvaluator, rehearse, rehearse_buffered},
     },
     plan::LaneKey,
@@ -29,7 +29,7 @@ use crate::{
 const MOVES_MAX: usize = 16_384;
 
 /// How long the steps may take for one read of parked records. Lookups can hang (I14).
-const REHEARSAL_TIMEOUT: Duration = Duration::from_mins(1);
+pub(super) const REHEARSAL_TIMEOUT: Duration = Duration::from_mins(1);
 
 #[derive(Default)]
 pub(super) struct KeyMoves {
@@ -49,20 +49,20 @@ impl KeyMoves {
     }
 
     /// Returns the messages that earlier steps would have given an opaque key, and their own have not.
+    /// The records are given by sequence number and key.
     pub(super) async fn disputed(
         &self,
         delivery: &SinkDelivery,
-        records: &[UnsettledRecord],
+        records: impl Iterator<Item = (u64, u64)>,
     ) -> Result<BTreeSet<u64>, StopReason> {
+        let records: BTreeSet<(u64, u64)> = records.collect();
         let mut disputed = BTreeSet::new();
         for (&from, opaque) in &self.opaque {
             let [version, next, ..] = delivery.steps.versions.since(from) else {
                 continue;
             };
-            let later = records.iter().filter(|record| record.id.seq >= next.from);
-            let keys: BTreeSet<(u64, u64)> =
-                later.map(|record| (record.id.seq, record.key)).collect();
-            let seqs: Vec<u64> = keys.iter().map(|(seq, _)| *seq).collect();
+            let later = records.range((next.from, 0)..);
+            let seqs: Vec<u64> = later.map(|(seq, _)| *seq).collect();
 
             let outputs = rehearse_buffered(delivery.steps.as_if(version), delivery, &seqs);
             let Ok(outputs) = timeout(REHEARSAL_TIMEOUT, outputs).await else {
@@ -72,7 +72,7 @@ impl KeyMoves {
                 let mut old_keys = outputs
                     .iter()
                     .map(|output| delivery.queue_of(RecordId { seq, part: 0 }, output));
-                if old_keys.any(|key| opaque.contains_key(&key) && !keys.contains(&(seq, key))) {
+                if old_keys.any(|key| opaque.contains_key(&key) && !records.contains(&(seq, key))) {
                     disputed.insert(seq);
                 }
             }
@@ -84,20 +84,19 @@ impl KeyMoves {
         self.moved.keys().copied()
     }
 
-    /// Notes the moves of some records. Returns whether all are known.
-    pub(super) async fn add(
-        &mut self,
-        evaluator: ParkedEvaluator<'_>,
-        issuer: &TicketIssuer,
-        records: &[ParkedRecord],
-    ) -> Result<bool, StopReason> {
-        match timeout(REHEARSAL_TIMEOUT, self.rehearse(evaluator, issuer, records)).await {
-            Ok(is_known) => Ok(is_known? && self.moved.len() <= MOVES_MAX),
-            Err(_) => Ok(false),
+    /// Adds the moves of other records. Returns whether they are few enough to be followed.
+    pub(super) fn merge(&mut self, other: Self) -> bool {
+        for (key, old_keys) in other.moved {
+            merge_last(self.moved.entry(key).or_default(), old_keys);
         }
+        for (version, keys) in other.opaque {
+            merge_last(self.opaque.entry(version).or_default(), keys);
+        }
+        self.moved.len() <= MOVES_MAX
     }
 
-    async fn rehearse(
+    /// Notes the moves of some records. Returns whether all are known.
+    pub(super) async fn add(
         &mut self,
         evaluator: ParkedEvaluator<'_>,
         issuer: &TicketIssuer,
@@ -151,7 +150,7 @@ impl KeyMoves {
                 }
             }
         }
-        Ok(is_known)
+        Ok(is_known && self.moved.len() <= MOVES_MAX)
     }
 
     /// Returns `false` if the message must now precede those of all keys.
@@ -204,21 +203,32 @@ impl KeyMoves {
     }
 }
 
-/// Returns whether a later message may have another key than a record would have had in its place.
-pub(super) fn may_have_moved(
+fn merge_last(last_seqs: &mut HashMap<u64, u64>, others: HashMap<u64, u64>) {
+    for (key, seq) in others {
+        let last = last_seqs.entry(key).or_default();
+        *last = seq.max(*last);
+    }
+}
+
+/// Returns from which sequence number on a message may have another key than a record would have
+/// had in its place.
+pub(super) fn moved_from(
     evaluator: ParkedEvaluator<'_>,
     issuer: &TicketIssuer,
     record: &ParkedRecord,
-) -> bool {
+) -> Option<u64> {
     let delivery = evaluator.delivery;
-    let is_edited = delivery
-        .steps
-        .versions
-        .since(record.seq)
-        .last()
-        .is_some_and(|last| record.seq < last.from);
-    !matches!(delivery.ordering.lanes, LaneKey::Unordered)
-        && (is_edited || is_redefined(evaluator, issuer, record))
+    if matches!(delivery.ordering.lanes, LaneKey::Unordered) {
+        return None;
+    }
+    if is_redefined(evaluator, issuer, record) {
+        return Some(0);
+    }
+
+    let versions = delivery.steps.versions.since(record.seq).iter();
+    versions
+        .map(|version| version.from)
+        .find(|from| record.seq < *from)
 }
 
 /// Returns whether a record has got other steps or another `shard_key` since it was parked.

@@ -92,7 +92,7 @@ impl KeyParking {
         let mut candidates = self
             .pressure(&subjects)
             .choose(|| loads(&mut subjects, now));
-        candidates.retain(|key| self.may_park(*key));
+        candidates.retain(|key| !self.is_suspended && self.buffered_moves.has_parkable(*key));
         self.limit(&mut candidates);
         let mut keys: HashSet<u64> = self
             .keys_with_tails(subjects.scheduler.queues())
@@ -128,7 +128,7 @@ impl KeyParking {
 
     fn release_moved_keys(&mut self, subjects: &mut ParkingSubjects<'_>) {
         // The moves of parked messages take over, unless some are unknown.
-        let are_known = self.moves.are_known() && !subjects.scheduler.queues().is_fenced();
+        let are_known = self.are_moves_known() && !subjects.scheduler.queues().is_fenced();
         let lot = self.lot.as_ref().filter(|_| !are_known);
         let has_changed = self.buffered_moves.retain(|moved| {
             let mut oldest_parked = (moved.old_keys.iter()).filter_map(|key| lot?.oldest_seq(*key));
@@ -137,10 +137,6 @@ impl KeyParking {
         if has_changed {
             self.update_holds(subjects.scheduler.queues_mut());
         }
-    }
-
-    fn may_park(&self, key: u64) -> bool {
-        !self.is_suspended && !self.buffered_moves.holds().contains_key(&key)
     }
 
     fn pressure(&self, subjects: &ParkingSubjects<'_>) -> Pressure {
@@ -169,7 +165,10 @@ impl KeyParking {
             .iter()
             .flat_map(ParkingLot::definitions)
             .map(|(key, _)| key);
-        keys.filter(|key| queues.has_tail(*key) && self.may_park(*key))
+        keys.filter(|key| {
+            let first = queues.first_of_tail(*key);
+            !self.is_suspended && first.is_some_and(|ticket| self.buffered_moves.may_park(ticket))
+        })
     }
 
     /// Keeps as many candidates as the lot can take.
@@ -203,7 +202,7 @@ impl KeyParking {
             .map(|(key, _)| key);
         let keys: BTreeSet<u64> = parked.chain(self.moves.new_keys()).collect();
         let is_known = keys.len() <= HANDOVER_KEYS_MAX
-            && self.moves.are_known()
+            && self.are_moves_known()
             && queues.compares_with(self.issuer.planned_definition());
         self.delivery
             .progress
@@ -237,13 +236,16 @@ impl KeyParking {
             );
         }
         records.sort_unstable_by_key(|record| record.ticket.id);
+        let waiting: Vec<QueuedRecord> = records
+            .extract_if(.., |record| !self.buffered_moves.may_park(&record.ticket))
+            .collect();
         self.delivery
             .progress
             .set_parked_keys(self.delivery.index, None);
         let parked = self.store(&records, &in_requests, subjects).await?;
 
         let queues = subjects.scheduler.queues_mut();
-        for mut record in records {
+        for mut record in records.into_iter().chain(waiting) {
             let is_waiting = !in_requests.contains_key(&record.ticket.id);
             if parked.contains(&record.ticket.id) {
                 queues.discount(&record.ticket);
@@ -259,6 +261,7 @@ impl KeyParking {
         for request in subjects.scheduler.retries() {
             self.unload(&mut request.records);
         }
+        self.continue_search(subjects.scheduler.queues_mut());
         self.drained.extend(keys);
         self.load(subjects.scheduler).await
     }
@@ -317,9 +320,6 @@ impl KeyParking {
         in_requests: &BTreeMap<RecordId, QueuedRecord>,
         subjects: &mut ParkingSubjects<'_>,
     ) -> Result<Vec<RecordId>, StopReason> {
-        self.find_moves(records, subjects.scheduler.queues_mut())
-            .await?;
-
         let mut parked = Vec::new();
         while let Some((first, lot)) = records.first().zip(self.lot.as_mut()) {
             let frees_buffer = self
@@ -339,6 +339,9 @@ impl KeyParking {
                 }
                 Err(error) => return Err(StopReason::failed(error.to_string())),
             };
+            for record in &records[..count] {
+                self.search.add(record, lot);
+            }
 
             // I3: the cursor passes the records only now that they are on disk, and known to be undelivered.
             self.publish();

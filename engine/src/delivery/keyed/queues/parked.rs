@@ -27,6 +27,19 @@ impl KeyedQueues {
         self.is_fenced = true;
     }
 
+    /// Sets from which sequence number on the records of another version wait for a search.
+    pub(in crate::delivery::keyed) fn await_search(&mut self, from: Option<u64>) {
+        self.searched_from = from.unwrap_or(u64::MAX);
+        self.admit();
+    }
+
+    /// Returns the tickets of the records that have yet to enter the queues.
+    pub(in crate::delivery::keyed) fn unadmitted(
+        &mut self,
+    ) -> impl Iterator<Item = &mut RecordTicket> {
+        self.held.iter_mut().map(|record| &mut record.ticket)
+    }
+
     pub(in crate::delivery::keyed) fn is_fenced(&self) -> bool {
         self.is_fenced
     }
@@ -80,11 +93,9 @@ impl KeyedQueues {
         });
     }
 
-    pub(in crate::delivery::keyed) fn has_tail(&self, key: u64) -> bool {
-        self.queues
-            .get(&key)
-            .and_then(|queue| queue.tail.as_ref())
-            .is_some_and(|tail| !tail.is_empty())
+    pub(in crate::delivery::keyed) fn first_of_tail(&self, key: u64) -> Option<&RecordTicket> {
+        let tail = self.queues.get(&key)?.tail.as_ref()?;
+        tail.first().map(|record| &record.ticket)
     }
 
     /// Describes the keys that are not parked. Those that are held count as stuck.
