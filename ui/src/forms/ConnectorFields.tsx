@@ -11,7 +11,7 @@ import { problemsAt } from "./fieldErrors";
 import { Fold } from "./Fold";
 import { HostField } from "./HostField";
 import { labelOf } from "./labels";
-import { isStoredSecret, unknownKeys, withMember, type Schema } from "./schema";
+import { isStoredSecret, unknownKeys, withMember } from "./schema";
 
 interface Props {
   readonly connector: Connector;
@@ -23,12 +23,6 @@ interface Props {
   readonly onChange: (next: JsonObject) => void;
   /** More fields for the advanced section, with their pointers. */
   readonly more?: { readonly pointers: readonly string[]; readonly fields: ReactNode };
-}
-
-/** Cuts a description to its first sentence or two, or drops it where the label says enough. */
-function brief(key: string, schema: Schema): Schema {
-  if (!schema.description || ADDRESS_PARTS.includes(key)) return omit(schema, "description");
-  return { ...schema, description: schema.description.replace(/(?<=.{30})\.\s+[A-Z`].*$/s, ".") };
 }
 
 /** A connector's options: the few that it needs, then the rest under "Advanced". */
@@ -75,7 +69,8 @@ export function ConnectorFields({
   const field = (key: string) => {
     const schema = properties[key] ?? {};
     const props: FieldProps = {
-      schema: essential.includes(key) ? brief(key, schema) : schema,
+      // The label of an address's part says enough.
+      schema: essential.includes(key) && ADDRESS_PARTS.includes(key) ? omit(schema, "description") : schema,
       label: labelOf(key, connector.type),
       pointer: pointerOf(key),
       value: config[key],

@@ -4,6 +4,7 @@ import type { ProblemAt } from "../api/problem";
 import { scalar, type Json } from "../format/exact";
 import { ServerMessage } from "../components/ServerMessage";
 import { connectionText as text } from "../text/connections";
+import { Description } from "./Description";
 import { fieldErrors } from "./fieldErrors";
 import { ListField, MapField, ObjectField, VariantsField } from "./containers";
 import {
@@ -82,11 +83,6 @@ function placeholder(schema: Schema): string {
   if (schema.default != null) return scalar(schema.default);
   const [example] = schema.examples ?? [];
   return example === undefined ? text.optional : text.example(scalar(example));
-}
-
-/** A description, with backticks rendered as code. */
-export function Description({ children }: { children: string }) {
-  return <ServerMessage>{children.replaceAll(/\s+/g, " ")}</ServerMessage>;
 }
 
 /** The form field for one value. */

@@ -56,6 +56,7 @@ export const connectionText = {
     `The ${type} connector is not available on this node, so there is no form for it. Its configuration is preserved.`,
   unknownKeys: (keys: string) => `These keys have no form field and are preserved: ${keys}.`,
   optional: "not set",
+  help: { more: "More", less: "Less" },
   example: (value: string) => `e.g. ${value}`,
   secret: {
     set: "Configured. The value is hidden.",
