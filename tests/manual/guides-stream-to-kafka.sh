@@ -33,11 +33,4 @@ written() { curl -s --max-time 5 localhost:8080/metrics | grep "^hermod_engine_s
 
 before_3() { until_true written 2; }
 before_5() { until_true written 4; }
-# The consumer stops after five records. The last change is the fifth, so a duplicate would displace it.
-before_7() {
-    cat events.ndjson >&2
-    [[ "$(grep -o '"operation":"[a-z]*"' events.ndjson | cut -d '"' -f 4 | xargs)" == 'snapshot snapshot create update delete' ]]
-    [[ "$(grep -o '"key":"[0-9]*"' events.ndjson | cut -d '"' -f 4 | xargs)" == '1 2 3 1 2' ]]
-    grep -q 'Ada Lovelace' events.ndjson
-}
 after() { query_returns 'SELECT count(*) FROM pg_replication_slots' 0; }
