@@ -62,10 +62,7 @@ impl SourceCapabilities {
             } else {
                 ResumeMode::Never
             },
-            transactions: false,
-            partitions: false,
-            boundedness: SourceBoundedness::Unbounded,
-            recovers_from_gaps: false,
+            ..Self::unknown()
         }
     }
 

@@ -104,12 +104,8 @@ impl Position {
     /// If it cannot be serialized as JSON, the result is an unreadable position. Use
     /// [`try_encode`](Self::try_encode) to detect that immediately.
     pub fn encode<T: TypedPosition>(generation: u64, position: &T) -> Self {
-        let body = serde_json::to_vec(&VersionedPosition {
-            v: T::VERSION,
-            position,
-        })
-        .unwrap_or_default();
-        Self::from_body(generation, Bytes::from(body))
+        Self::try_encode(generation, position)
+            .unwrap_or_else(|_| Self::from_body(generation, Bytes::new()))
     }
 
     /// Encodes a typed position.

@@ -118,13 +118,13 @@ pub struct Column {
     /// The column's type, which determines its JSON representation.
     pub kind: ColumnKind,
     /// Whether the column holds arrays of that type, possibly nested.
-    #[serde(default, skip_serializing_if = "is_false")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub list: bool,
     /// Whether the column is part of the key.
-    #[serde(default, skip_serializing_if = "is_false")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub key: bool,
     /// Whether the column is nullable.
-    #[serde(default, skip_serializing_if = "is_false")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub nullable: bool,
     /// Maximum size: characters for text, bytes for [`Bytes`](ColumnKind::Bytes), bits for
     /// integers, digits for decimals, and fractional-second digits for times. Absent if unlimited
@@ -135,21 +135,21 @@ pub struct Column {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scale: Option<i32>,
     /// The database's own type name, such as `numeric(12,2)`.
-    #[serde(default, skip_serializing_if = "is_empty")]
+    #[serde(default, skip_serializing_if = "str::is_empty")]
     pub native: Text,
     /// The fields of a [`Json`](ColumnKind::Json) column whose values are structs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<Column>,
     /// Whether the type is that of this row's value, in a store without a schema. Another row may
     /// need a wider type. A row with such a column is a whole document: it has no other fields.
-    #[serde(default, skip_serializing_if = "is_false")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dynamic: bool,
     /// The column's position in the key, from 0. Absent if the key is in table order.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_position: Option<u16>,
     /// Whether the source treats values of this key column as equal if they differ only in case.
     /// Sinks use [`crate::Message::key_ignores_case`].
-    #[serde(default, skip_serializing_if = "is_false")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ignores_case: bool,
 }
 
@@ -247,18 +247,6 @@ pub enum ColumnKind {
     Uuid,
     /// Any other type, in the database's text representation.
     Other,
-}
-
-#[expect(
-    clippy::trivially_copy_pass_by_ref,
-    reason = "serde passes a reference"
-)]
-fn is_false(value: &bool) -> bool {
-    !value
-}
-
-fn is_empty(text: &Text) -> bool {
-    text.is_empty()
 }
 
 fn json_fingerprint<T: Serialize>(value: &T) -> u64 {

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::{AlertKind, AlertRules, snapshot::RuleViolation};
+use crate::{
+    AlertKind, AlertRules,
+    snapshot::{RuleViolation, violation},
+};
 
 /// The subject of alerts about groups. One failed node affects all groups, and raises one alert.
 const SUBJECT: &str = "cluster-buffer";
@@ -34,12 +37,8 @@ impl BufferObservation {
                 .iter()
                 .map(|(node, count)| format!("{count} on node `{node}`"));
             let counts = counts.collect::<Vec<_>>().join(", ");
-            Some(RuleViolation {
-                kind,
-                subject: workflow.clone(),
-                text: format!("workflow `{workflow}` has messages in orphaned backlogs: {counts}"),
-                since_ms: None,
-            })
+            let text = format!("workflow `{workflow}` has messages in orphaned backlogs: {counts}");
+            Some(violation(kind, workflow, text, None))
         });
         self.evaluate_groups(rules)
             .chain(orphaned)
@@ -55,12 +54,9 @@ impl BufferObservation {
         .into_iter()
         .filter(|(kind, _)| rules.enabled_rule(*kind).is_some())
         .flat_map(|(kind, nodes)| {
-            nodes.iter().map(move |(node, text)| RuleViolation {
-                kind,
-                subject: node.clone(),
-                text: text.clone(),
-                since_ms: None,
-            })
+            nodes
+                .iter()
+                .map(move |(node, text)| violation(kind, node, text.clone(), None))
         })
     }
 
@@ -76,12 +72,7 @@ impl BufferObservation {
                 [only] => only.clone(),
                 [first, ..] => format!("{first}; {} groups are affected", groups.len()),
             };
-            Some(RuleViolation {
-                kind,
-                subject: SUBJECT.to_owned(),
-                text,
-                since_ms: None,
-            })
+            Some(violation(kind, SUBJECT, text, None))
         })
     }
 }

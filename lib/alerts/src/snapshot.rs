@@ -220,7 +220,12 @@ impl PlatformSnapshot {
 
 type RuleMatch = (AlertKind, String, Option<u64>);
 
-fn violation(kind: AlertKind, subject: &str, text: String, since_ms: Option<u64>) -> RuleViolation {
+pub(crate) fn violation(
+    kind: AlertKind,
+    subject: &str,
+    text: String,
+    since_ms: Option<u64>,
+) -> RuleViolation {
     RuleViolation {
         kind,
         subject: subject.to_owned(),

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use crate::{AlertKind, AlertRules, CompactDuration, snapshot::RuleViolation};
+use crate::{
+    AlertKind, AlertRules, CompactDuration,
+    snapshot::{RuleViolation, violation},
+};
 
 const SUBJECT: &str = "metadata-store";
 
@@ -36,12 +39,8 @@ impl StoreObservation {
         ]
         .into_iter()
         .filter_map(|(kind, value, text)| {
-            (value >= rules.enabled_rule(kind)?.limit?.max(1)).then(|| RuleViolation {
-                kind,
-                subject: SUBJECT.to_owned(),
-                text,
-                since_ms: None,
-            })
+            (value >= rules.enabled_rule(kind)?.limit?.max(1))
+                .then(|| violation(kind, SUBJECT, text, None))
         })
     }
 }

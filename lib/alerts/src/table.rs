@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::{AlertKind, AlertRules, snapshot::RuleViolation};
+use crate::{
+    AlertKind, AlertRules,
+    snapshot::{RuleViolation, violation},
+};
 
 /// The diverged tables at one point in time.
 #[derive(Clone, Debug, Default)]
@@ -18,30 +21,19 @@ pub struct TableObservation {
 
 impl TableObservation {
     pub(crate) fn evaluate(&self, rules: &AlertRules) -> impl Iterator<Item = RuleViolation> {
-        let diverged = self
-            .diverged
-            .iter()
-            .map(|entry| (AlertKind::TableDiverged, entry));
-        let losses = self
-            .target_losses
-            .iter()
-            .map(|entry| (AlertKind::TargetLoss, entry));
-        let drops = self
-            .queue_drops
-            .iter()
-            .map(|entry| (AlertKind::QueueDropping, entry));
-        diverged
-            .chain(losses)
-            .chain(drops)
-            .filter_map(move |(kind, (workflow, tables))| {
-                rules.enabled_rule(kind)?;
-                Some(RuleViolation {
-                    kind,
-                    subject: workflow.clone(),
-                    text: format!("in workflow `{workflow}`, {tables}"),
-                    since_ms: None,
-                })
+        [
+            (AlertKind::TableDiverged, &self.diverged),
+            (AlertKind::TargetLoss, &self.target_losses),
+            (AlertKind::QueueDropping, &self.queue_drops),
+        ]
+        .into_iter()
+        .filter(|(kind, _)| rules.enabled_rule(*kind).is_some())
+        .flat_map(|(kind, workflows)| {
+            workflows.iter().map(move |(workflow, tables)| {
+                let text = format!("in workflow `{workflow}`, {tables}");
+                violation(kind, workflow, text, None)
             })
+        })
     }
 }
 

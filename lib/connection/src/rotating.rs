@@ -1,7 +1,7 @@
 //! A secret for verifying incoming requests that is reloaded when its file is rotated.
 
 use std::{
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -46,22 +46,12 @@ impl<T> RotatingSecret<T> {
 
     /// Returns the value that the most recent request was verified with.
     pub fn current(&self) -> Arc<T> {
-        Arc::clone(
-            &self
-                .current
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .0,
-        )
+        Arc::clone(&self.lock().0)
     }
 
     /// Verifies a request. On failure, resolves the secret again and retries once.
     pub fn verify<E>(&self, check: impl Fn(&T) -> Result<(), E>) -> Result<(), E> {
-        let (value, resolved_at) = self
-            .current
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
+        let (value, resolved_at) = self.lock().clone();
         if self.secret.literal().is_some() {
             return check(&value);
         }
@@ -76,12 +66,16 @@ impl<T> RotatingSecret<T> {
     fn reload(&self) -> Arc<T> {
         let text = self.secret.resolve().ok().filter(|text| !text.is_empty());
         let reloaded = text.and_then(|text| (self.derive)(&text).ok());
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.lock();
         if let Some(reloaded) = reloaded {
             current.0 = Arc::new(reloaded);
         }
         current.1 = Instant::now();
         Arc::clone(&current.0)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, (Arc<T>, Instant)> {
+        self.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -16,7 +16,7 @@ use rustls::{
         WebPkiServerVerifier,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
-    crypto::{self, CryptoProvider},
+    crypto,
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject},
     version::{TLS12, TLS13},
 };
@@ -88,12 +88,12 @@ pub fn build_client_config(
                 .map_err(|error| tls_error("cannot set up TLS", error))?;
             builder
                 .dangerous()
-                .with_custom_certificate_verifier(Arc::new(AnyHostnameVerifier(verifier)))
+                .with_custom_certificate_verifier(Arc::new(LenientVerifier::AnyHostname(verifier)))
         }
         ServerTrust::RejectAll => builder.with_root_certificates(RootCertStore::empty()),
         ServerTrust::AcceptAll => builder
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(AnyCertificateVerifier(provider))),
+            .with_custom_certificate_verifier(Arc::new(LenientVerifier::AnyCertificate)),
     };
     let Some(TlsClientIdentity { certificate, key }) = identity else {
         return Ok(builder.with_no_client_auth());
@@ -172,11 +172,15 @@ fn tls_error(
     ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_source(error)
 }
 
-/// Verifies the certificate chain but accepts any hostname.
 #[derive(Debug)]
-struct AnyHostnameVerifier(Arc<WebPkiServerVerifier>);
+enum LenientVerifier {
+    /// Verifies the certificate chain but accepts any hostname.
+    AnyHostname(Arc<WebPkiServerVerifier>),
+    /// Accepts any certificate, but still verifies that the server holds its private key.
+    AnyCertificate,
+}
 
-impl ServerCertVerifier for AnyHostnameVerifier {
+impl ServerCertVerifier for LenientVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -185,10 +189,11 @@ impl ServerCertVerifier for AnyHostnameVerifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let verified = self
-            .0
-            .verify_server_cert(certificate, intermediates, name, ocsp, now);
-        match verified {
+        let chain = match self {
+            Self::AnyHostname(chain) => chain,
+            Self::AnyCertificate => return Ok(ServerCertVerified::assertion()),
+        };
+        match chain.verify_server_cert(certificate, intermediates, name, ocsp, now) {
             // The hostname is checked last, so the signature, validity period and issuer are
             // already verified.
             Err(Error::InvalidCertificate(
@@ -204,48 +209,7 @@ impl ServerCertVerifier for AnyHostnameVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0
-            .verify_tls12_signature(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.0
-            .verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
-    }
-}
-
-/// Accepts any certificate, but still verifies that the server holds its private key.
-#[derive(Debug)]
-struct AnyCertificateVerifier(Arc<CryptoProvider>);
-
-impl ServerCertVerifier for AnyCertificateVerifier {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.0.signature_verification_algorithms;
+        let algorithms = &hermod_tls::provider().signature_verification_algorithms;
         crypto::verify_tls12_signature(message, certificate, signature, algorithms)
     }
 
@@ -255,11 +219,13 @@ impl ServerCertVerifier for AnyCertificateVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.0.signature_verification_algorithms;
+        let algorithms = &hermod_tls::provider().signature_verification_algorithms;
         crypto::verify_tls13_signature(message, certificate, signature, algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
+        hermod_tls::provider()
+            .signature_verification_algorithms
+            .supported_schemes()
     }
 }

@@ -330,11 +330,8 @@ impl Encoder for DebeziumEncoding {
             }
         }
         if let (Some(typed_row), Value::Object(fields)) = (message.row(), &mut row) {
-            let columns = typed_row.shape().columns();
-            for index in typed_row.unchanged() {
-                if let Some(column) = columns.get(usize::from(*index)) {
-                    fields.insert(column.name.to_string(), UNAVAILABLE_VALUE.into());
-                }
+            for name in typed_row.unchanged_names() {
+                fields.insert(name.to_owned(), UNAVAILABLE_VALUE.into());
             }
         }
         let envelope = json!({

@@ -110,7 +110,9 @@ impl<'a> MessagePackReader<'a> {
         if self.values > VALUES_MAX || depth > NESTING_MAX {
             return Err("the value is nested too deeply or has too many elements");
         }
-        Ok(match Marker::from_u8(self.number(u8::from_be_bytes)?) {
+        let marker = Marker::from_u8(self.number(u8::from_be_bytes)?);
+        let length = self.length(marker)?;
+        Ok(match marker {
             Marker::Null => Value::Null,
             Marker::False => false.into(),
             Marker::True => true.into(),
@@ -132,35 +134,18 @@ impl<'a> MessagePackReader<'a> {
                 let number = self.number(f64::from_be_bytes)?;
                 self.float(number, format_args!("{number:?}"))
             }
-            Marker::FixStr(length) => self.text(usize::from(length))?.into(),
-            Marker::Str8 => self.length_prefixed(Self::length_u8, Self::text)?.into(),
-            Marker::Str16 => self.length_prefixed(Self::length_u16, Self::text)?.into(),
-            Marker::Str32 => self.length_prefixed(Self::length_u32, Self::text)?.into(),
-            Marker::Bin8 => self.length_prefixed(Self::length_u8, Self::bytes)?.into(),
-            Marker::Bin16 => self.length_prefixed(Self::length_u16, Self::bytes)?.into(),
-            Marker::Bin32 => self.length_prefixed(Self::length_u32, Self::bytes)?.into(),
-            Marker::FixArray(length) => self.array(usize::from(length), depth)?,
-            Marker::Array16 => self.length_prefixed(Self::length_u16, |reader, length| {
-                reader.array(length, depth)
-            })?,
-            Marker::Array32 => self.length_prefixed(Self::length_u32, |reader, length| {
-                reader.array(length, depth)
-            })?,
-            Marker::FixMap(length) => self.map(usize::from(length), depth)?,
-            Marker::Map16 => {
-                self.length_prefixed(Self::length_u16, |reader, length| reader.map(length, depth))?
+            Marker::FixStr(_) | Marker::Str8 | Marker::Str16 | Marker::Str32 => {
+                self.text(length)?.into()
             }
-            Marker::Map32 => {
-                self.length_prefixed(Self::length_u32, |reader, length| reader.map(length, depth))?
-            }
+            Marker::Bin8 | Marker::Bin16 | Marker::Bin32 => self.bytes(length)?.into(),
+            Marker::FixArray(_) | Marker::Array16 | Marker::Array32 => self.array(length, depth)?,
+            Marker::FixMap(_) | Marker::Map16 | Marker::Map32 => self.map(length, depth)?,
             Marker::FixExt1 => self.extension(1)?,
             Marker::FixExt2 => self.extension(2)?,
             Marker::FixExt4 => self.extension(4)?,
             Marker::FixExt8 => self.extension(8)?,
             Marker::FixExt16 => self.extension(16)?,
-            Marker::Ext8 => self.length_prefixed(Self::length_u8, Self::extension)?,
-            Marker::Ext16 => self.length_prefixed(Self::length_u16, Self::extension)?,
-            Marker::Ext32 => self.length_prefixed(Self::length_u32, Self::extension)?,
+            Marker::Ext8 | Marker::Ext16 | Marker::Ext32 => self.extension(length)?,
             Marker::Reserved => return Err("reserved marker byte"),
         })
     }
@@ -173,12 +158,9 @@ impl<'a> MessagePackReader<'a> {
     }
 
     fn take(&mut self, length: usize) -> Result<&'a [u8], &'static str> {
-        let (head, rest) = self
-            .rest
-            .split_at_checked(length)
-            .ok_or("unexpected end of input")?;
-        self.rest = rest;
-        Ok(head)
+        self.rest
+            .split_off(..length)
+            .ok_or("unexpected end of input")
     }
 
     fn number<const N: usize, T>(&mut self, read: fn([u8; N]) -> T) -> Result<T, &'static str> {
@@ -190,26 +172,23 @@ impl<'a> MessagePackReader<'a> {
         Ok(read(*head))
     }
 
-    fn length_u8(&mut self) -> Result<usize, &'static str> {
-        Ok(usize::from(self.number(u8::from_be_bytes)?))
-    }
-
-    fn length_u16(&mut self) -> Result<usize, &'static str> {
-        Ok(usize::from(self.number(u16::from_be_bytes)?))
-    }
-
-    fn length_u32(&mut self) -> Result<usize, &'static str> {
-        Ok(self.number(u32::from_be_bytes)? as usize)
-    }
-
-    /// Reads a length prefix, then a value of that length.
-    fn length_prefixed<T>(
-        &mut self,
-        length: fn(&mut Self) -> Result<usize, &'static str>,
-        value: impl FnOnce(&mut Self, usize) -> Result<T, &'static str>,
-    ) -> Result<T, &'static str> {
-        let length = length(self)?;
-        value(self, length)
+    /// Reads the length prefix that a marker holds or announces. Returns 0 if it has none.
+    fn length(&mut self, marker: Marker) -> Result<usize, &'static str> {
+        Ok(match marker {
+            Marker::FixStr(length) | Marker::FixArray(length) | Marker::FixMap(length) => {
+                usize::from(length)
+            }
+            Marker::Str8 | Marker::Bin8 | Marker::Ext8 => {
+                usize::from(self.number(u8::from_be_bytes)?)
+            }
+            Marker::Str16 | Marker::Bin16 | Marker::Ext16 | Marker::Array16 | Marker::Map16 => {
+                usize::from(self.number(u16::from_be_bytes)?)
+            }
+            Marker::Str32 | Marker::Bin32 | Marker::Ext32 | Marker::Array32 | Marker::Map32 => {
+                self.number(u32::from_be_bytes)? as usize
+            }
+            _ => 0,
+        })
     }
 
     fn text(&mut self, length: usize) -> Result<&'a str, &'static str> {

@@ -71,13 +71,9 @@ fn number_to_value(text: &str) -> Value {
     // Every JSON number has a nearest 64-bit float, even if that is infinity.
     let nearest = text.parse::<f64>().unwrap_or_default();
     let number = NotNan::new(nearest).unwrap_or_default();
-    let is_shortest = shortest_number(nearest).is_some_and(|shortest| shortest.as_str() == text);
+    let is_shortest = Number::from_f64(nearest).is_some_and(|shortest| shortest.as_str() == text);
     meter::record_notation(nearest.to_bits(), text, is_shortest);
     Value::Float(number)
-}
-
-fn shortest_number(number: f64) -> Option<Number> {
-    Number::from_f64(number)
 }
 
 /// Converts a program's result back to JSON. Unchanged values keep their original notation, and
@@ -220,7 +216,7 @@ fn format_timestamp(time: &chrono::DateTime<chrono::Utc>) -> String {
 fn restore_number(number: f64) -> Result<Number, JsonEncodeError> {
     let (restored, reason) = match meter::notation(number.to_bits()) {
         NumberNotation::Shortest => (
-            shortest_number(number),
+            Number::from_f64(number),
             "is a number too large to represent in JSON",
         ),
         NumberNotation::Exact(text) => (

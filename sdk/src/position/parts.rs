@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::{Buf as _, Bytes};
 
-use super::{Position, PositionError, TypedPosition, VersionedPosition};
+use super::{Position, PositionError, TypedPosition};
 use crate::Text;
 
 /// Marker byte stored in place of the first byte of the JSON document.
@@ -26,8 +26,17 @@ impl PositionParts {
         self.0.as_ref()?.get(name)?.as_ref()
     }
 
-    fn single(name: Text, body: Option<Bytes>) -> Self {
-        Self(Some(Arc::new(BTreeMap::from([(name, body)]))))
+    fn new(parts: BTreeMap<Text, Option<Bytes>>) -> Self {
+        Self((!parts.is_empty()).then(|| Arc::new(parts)))
+    }
+
+    /// Removes the matching parts. The others stay shared if none matches.
+    fn remove(&mut self, matches: impl Fn(&Text, Option<&Bytes>) -> bool) {
+        if self.iter().any(|(name, body)| matches(name, body)) {
+            let mut parts = self.0.as_deref().cloned().unwrap_or_default();
+            parts.retain(|name, body| !matches(name, body.as_ref()));
+            *self = Self::new(parts);
+        }
     }
 
     fn iter(&self) -> impl Iterator<Item = (&Text, Option<&Bytes>)> {
@@ -47,15 +56,20 @@ impl Position {
         part: impl Into<Text>,
         position: &T,
     ) -> Result<Self, serde_json::Error> {
-        let body = serde_json::to_vec(&VersionedPosition {
-            v: T::VERSION,
-            position,
-        })?;
-        Ok(Self {
+        let body = Self::try_encode(generation, position)?.body;
+        Ok(Self::single_part(generation, part.into(), Some(body)))
+    }
+
+    fn single_part(generation: u64, name: Text, body: Option<Bytes>) -> Self {
+        Self {
             generation,
             body: Bytes::new(),
-            parts: PositionParts::single(part.into(), Some(Bytes::from(body))),
-        })
+            parts: PositionParts::new(BTreeMap::from([(name, body)])),
+        }
+    }
+
+    fn non_empty(self) -> Option<Self> {
+        (!self.body.is_empty() || self.parts.0.is_some()).then_some(self)
     }
 
     /// Returns the name of a *detail*: a part that the source needs in order to resume, but that says
@@ -74,28 +88,12 @@ impl Position {
     /// Removes the [details](Self::detail_name).
     #[doc(hidden)]
     pub fn remove_details(&mut self) {
-        if self
-            .parts
-            .iter()
-            .any(|(name, _)| name.contains(DETAIL_MARK))
-        {
-            let parts: BTreeMap<_, _> = self
-                .parts
-                .iter()
-                .filter(|(name, _)| !name.contains(DETAIL_MARK))
-                .map(|(name, body)| (name.clone(), body.cloned()))
-                .collect();
-            self.parts = PositionParts((!parts.is_empty()).then(|| Arc::new(parts)));
-        }
+        self.parts.remove(|name, _| name.contains(DETAIL_MARK));
     }
 
     /// Creates a tombstone for a part. Once everything before it is delivered, the part is removed.
     pub fn part_tombstone(generation: u64, part: impl Into<Text>) -> Self {
-        Self {
-            generation,
-            body: Bytes::new(),
-            parts: PositionParts::single(part.into(), None),
-        }
+        Self::single_part(generation, part.into(), None)
     }
 
     /// Nests the position under a source's name, as parts of a merged source's position.
@@ -121,11 +119,7 @@ impl Position {
     /// Extracts the position of one member of a merged source, if it has one.
     pub fn for_member(&self, source: &str) -> Option<Self> {
         let prefix = format!("{SOURCE_DELIMITER}{source}{SOURCE_DELIMITER}");
-        let mut position = Self {
-            generation: self.generation,
-            body: Bytes::new(),
-            parts: PositionParts(None),
-        };
+        let mut position = Self::from_body(self.generation, Bytes::new());
         let mut parts = BTreeMap::new();
         for (name, body) in self.parts.iter() {
             match (name.strip_prefix(&*prefix), body) {
@@ -134,24 +128,18 @@ impl Position {
                 (None, _) => {}
             }
         }
-        position.parts = PositionParts((!parts.is_empty()).then(|| Arc::new(parts)));
-        (!position.body.is_empty() || position.parts.0.is_some()).then_some(position)
+        position.parts = PositionParts::new(parts);
+        position.non_empty()
     }
 
     /// Returns the portion of the position that does not belong to a named member of a merged
     /// source.
     pub fn without_members(&self) -> Option<Self> {
         let mut position = self.clone();
-        if self
+        position
             .parts
-            .iter()
-            .any(|(name, _)| name.starts_with(SOURCE_DELIMITER))
-        {
-            let mut parts = self.parts.0.as_deref().cloned().unwrap_or_default();
-            parts.retain(|name, _| !name.starts_with(SOURCE_DELIMITER));
-            position.parts = PositionParts((!parts.is_empty()).then(|| Arc::new(parts)));
-        }
-        (!position.body.is_empty() || position.parts.0.is_some()).then_some(position)
+            .remove(|name, _| name.starts_with(SOURCE_DELIMITER));
+        position.non_empty()
     }
 
     /// Returns whether the position applies to the source as a whole and has no parts.
@@ -200,14 +188,9 @@ impl Position {
     /// Returns the position without tombstones, or `None` if nothing else remains.
     #[must_use]
     pub fn settled(&self) -> Option<Self> {
-        let is_tombstone = |(_, body): (&Text, Option<&Bytes>)| body.is_none();
         let mut settled = self.clone();
-        if self.parts.iter().any(is_tombstone) {
-            let mut parts = self.parts.0.as_deref().cloned().unwrap_or_default();
-            parts.retain(|_, body| body.is_some());
-            settled.parts = PositionParts((!parts.is_empty()).then(|| Arc::new(parts)));
-        }
-        (!settled.body.is_empty() || settled.parts.0.is_some()).then_some(settled)
+        settled.parts.remove(|_, body| body.is_none());
+        settled.non_empty()
     }
 
     /// Splits the position into the rows it is stored as: one per part, and one with an empty name
@@ -220,11 +203,8 @@ impl Position {
             )
         });
         let row = |(name, body): (&Text, Option<&Bytes>)| {
-            let single = body.map(|body| Self {
-                generation: self.generation,
-                body: Bytes::new(),
-                parts: PositionParts::single(name.clone(), Some(body.clone())),
-            });
+            let single = body
+                .map(|body| Self::single_part(self.generation, name.clone(), Some(body.clone())));
             (name.clone(), single)
         };
         root_row.into_iter().chain(self.parts.iter().map(row))

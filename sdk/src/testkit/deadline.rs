@@ -4,6 +4,8 @@ use std::{future::Future, time::Duration};
 
 use tokio::{runtime::Handle, time::Instant};
 
+use crate::ConnectorError;
+
 /// Timeout for a single call. It is generous, because the suite looks for hangs, not slowness.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 5 } else { 120 });
 /// Timeout for closing, after which the engine gives up.
@@ -22,6 +24,17 @@ pub(super) async fn within<T>(
         panic!("{operation} did not return within {limit:?}");
     };
     output
+}
+
+/// Like [`within`], but also panics if the call fails.
+pub(super) async fn succeeds<T>(
+    limit: Duration,
+    operation: &str,
+    call: impl Future<Output = Result<T, ConnectorError>>,
+) -> T {
+    within(limit, operation, call)
+        .await
+        .unwrap_or_else(|error| panic!("{operation} failed: {}", error.report()))
 }
 
 /// Counts the runtime's tasks to detect those that a connector leaks.

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use super::deadline::{CALL_TIMEOUT, CLOSE_TIMEOUT, TaskLeakCheck, within};
+use super::deadline::{CALL_TIMEOUT, CLOSE_TIMEOUT, TaskLeakCheck, succeeds, within};
 use crate::{
     Batch, BatchToken, ConnectorError, DeliveryGuarantee, ErrorKind, Message, RecordOutcome, Sink,
     SinkContext, SinkFactory, SinkOwnership, SinkRecord, SinkWriteResult, TableEvent,
@@ -118,18 +118,12 @@ fn numbered(range: std::ops::Range<u64>) -> Batch {
 }
 
 async fn open(factory: &dyn SinkFactory, epoch: u64) -> Box<dyn Sink> {
-    within(CALL_TIMEOUT, "`open`", factory.open(context(epoch)))
-        .await
-        .unwrap_or_else(|error| panic!("`open` failed: {}", error.report()))
+    succeeds(CALL_TIMEOUT, "`open`", factory.open(context(epoch))).await
 }
 
 async fn close(mut sink: Box<dyn Sink>) {
-    within(CALL_TIMEOUT, "`flush`", sink.flush())
-        .await
-        .unwrap_or_else(|error| panic!("`flush` failed: {}", error.report()));
-    within(CLOSE_TIMEOUT, "`close`", sink.close())
-        .await
-        .unwrap_or_else(|error| panic!("`close` failed: {}", error.report()));
+    succeeds(CALL_TIMEOUT, "`flush`", sink.flush()).await;
+    succeeds(CLOSE_TIMEOUT, "`close`", sink.close()).await;
 }
 
 /// Writes a batch as the engine does, resending messages that must be retried after a rejected one.
@@ -159,9 +153,7 @@ async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<RecordOutcome> {
 }
 
 async fn write_once(sink: &mut dyn Sink, batch: &Batch) -> Vec<RecordOutcome> {
-    let written = within(CALL_TIMEOUT, "`write`", sink.write(batch))
-        .await
-        .unwrap_or_else(|error| panic!("`write` failed: {}", error.report()));
+    let written = succeeds(CALL_TIMEOUT, "`write`", sink.write(batch)).await;
     match written {
         SinkWriteResult::All => vec![RecordOutcome::Written; batch.records.len()],
         SinkWriteResult::Each(outcomes) => {
@@ -231,9 +223,7 @@ fn messages_of(batches: &[&Batch]) -> Vec<Message> {
 
 async fn writes_all_messages_in_order(driver: &mut dyn SinkDriver) {
     let factory = driver.reset().await;
-    within(CALL_TIMEOUT, "`probe`", factory.probe())
-        .await
-        .unwrap_or_else(|error| panic!("`probe` failed: {}", error.report()));
+    succeeds(CALL_TIMEOUT, "`probe`", factory.probe()).await;
     let mut sink = open(&*factory, 1).await;
     let batches = [numbered(0..1), numbered(1..40), numbered(40..43)];
     for batch in &batches {
@@ -269,8 +259,7 @@ async fn scan_returns_target_contents(driver: &mut dyn SinkDriver, factory: &dyn
     };
     let mut scanned = Vec::new();
     loop {
-        let next = within(CALL_TIMEOUT, "`next`", scan.next()).await;
-        let next = next.unwrap_or_else(|error| panic!("`next` failed: {}", error.report()));
+        let next = succeeds(CALL_TIMEOUT, "`next`", scan.next()).await;
         if next.is_empty() {
             break;
         }
@@ -385,8 +374,7 @@ async fn confirmed_writes_survive_restart(driver: &mut dyn SinkDriver) {
     write_all(&mut *sink, &before).await;
     if factory.terms().confirms_later.is_some() {
         // This sink confirms writes only on flush.
-        let flushed = within(CALL_TIMEOUT, "`flush`", sink.flush()).await;
-        flushed.unwrap_or_else(|error| panic!("`flush` failed: {}", error.report()));
+        succeeds(CALL_TIMEOUT, "`flush`", sink.flush()).await;
     }
     if !driver.restart().await {
         return close(sink).await;

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use super::deadline::{CALL_TIMEOUT, CLOSE_TIMEOUT, TaskLeakCheck, within};
+use super::deadline::{CALL_TIMEOUT, CLOSE_TIMEOUT, TaskLeakCheck, succeeds, within};
 use crate::{
     ErrorKind, ErrorPolicy, Message, Position, ReadLimit, ReadOutcome, ResumeMode, Source,
     SourceBatch, SourceContext, SourceFactory,
@@ -106,16 +106,9 @@ impl SourceHarness {
         let position = stored.map(|bytes| {
             Position::from_bytes(&bytes).expect("an encoded position can be read back")
         });
-        let opened = within(
-            CALL_TIMEOUT,
-            "`open`",
-            factory.open(position.clone(), context()),
-        )
-        .await;
-        Self {
-            source: opened.unwrap_or_else(|error| panic!("`open` failed: {}", error.report())),
-            position,
-        }
+        let opening = factory.open(position.clone(), context());
+        let source = succeeds(CALL_TIMEOUT, "`open`", opening).await;
+        Self { source, position }
     }
 
     /// Reopens the source after an outage, retrying as the engine does.
@@ -178,9 +171,13 @@ impl SourceHarness {
         messages
     }
 
+    async fn acknowledge(&mut self, position: &Position) {
+        let acknowledging = self.source.acknowledge(position);
+        succeeds(CALL_TIMEOUT, "`acknowledge`", acknowledging).await;
+    }
+
     async fn close(mut self) {
-        let closed = within(CLOSE_TIMEOUT, "`close`", self.source.close()).await;
-        closed.unwrap_or_else(|error| panic!("`close` failed: {}", error.report()));
+        succeeds(CLOSE_TIMEOUT, "`close`", self.source.close()).await;
     }
 }
 
@@ -194,9 +191,7 @@ fn context() -> SourceContext {
 
 async fn respects_read_limit(driver: &mut dyn SourceDriver) {
     let factory = driver.reset().await;
-    within(CALL_TIMEOUT, "`probe`", factory.probe())
-        .await
-        .unwrap_or_else(|error| panic!("`probe` failed: {}", error.report()));
+    succeeds(CALL_TIMEOUT, "`probe`", factory.probe()).await;
     driver.produce(20).await;
     let mut harness = SourceHarness::open_at(&*factory, None).await;
     let limit = ReadLimit {
@@ -297,13 +292,7 @@ async fn queue_redelivers_all_unacknowledged_messages(driver: &mut dyn SourceDri
     let messages = harness.read(6, 2).await;
     let position = messages[2].position.clone();
     let position = position.expect("a source that redelivers gives each message a position");
-    let acknowledged = within(
-        CALL_TIMEOUT,
-        "`acknowledge`",
-        harness.source.acknowledge(&position),
-    )
-    .await;
-    acknowledged.unwrap_or_else(|error| panic!("`acknowledge` failed: {}", error.report()));
+    harness.acknowledge(&position).await;
     harness.close().await;
     let mut missing = identities(driver, &messages[3..]);
     let previous = identities(driver, &messages);
@@ -360,13 +349,7 @@ async fn acknowledgment_does_not_cover_later_messages(driver: &mut dyn SourceDri
     else {
         return harness.close().await;
     };
-    let acknowledged = within(
-        CALL_TIMEOUT,
-        "`acknowledge`",
-        harness.source.acknowledge(&position),
-    )
-    .await;
-    acknowledged.unwrap_or_else(|error| panic!("`acknowledge` failed: {}", error.report()));
+    harness.acknowledge(&position).await;
     harness.close().await;
     let mut harness = SourceHarness::open_at(&*factory, Some(position)).await;
     let rest = harness.read(8 - index - 1, 8).await;

@@ -278,11 +278,11 @@ pub fn encoding(
     if let Some(encoding) = options.encoding_of(bytes) {
         return Ok(Some(encoding));
     }
-    let ambiguous = |offset: usize, message: String, word: String| {
+    let ambiguous = |offset: usize, message: String| {
         let count_before = |byte| memchr::memchr_iter(byte, &bytes[..offset]).count() as u32;
         // Count CRLF as one line break.
         let line = count_before(b'\n').max(count_before(b'\r')) + 1;
-        Err(RecordFormatError::new("encoding", line, message).about(word))
+        Err(RecordFormatError::new("encoding", line, message).about(word_at(bytes, offset)))
     };
     match encoding::detect(bytes) {
         // Raw lines are not necessarily text, so their bytes pass through unchanged.
@@ -291,26 +291,19 @@ pub fn encoding(
         {
             Ok(Some(UTF_8))
         }
-        EncodingVerdict::Looks(..) | EncodingVerdict::Mixed(_)
+        EncodingVerdict::Looks(..) | EncodingVerdict::Mixed(_) | EncodingVerdict::Binary
             if options.format == RecordFormat::Raw =>
         {
             Ok(Some(UTF_8))
         }
         EncodingVerdict::Is(detected) => Ok(Some(detected)),
         EncodingVerdict::Looks(guess, offset) => {
-            let word = word_at(bytes, offset);
             let name = guess.name().to_lowercase();
-            ambiguous(offset, format!("invalid UTF-8, possibly `{name}`"), word)
+            ambiguous(offset, format!("invalid UTF-8, possibly `{name}`"))
         }
         EncodingVerdict::Mixed(offset) => {
-            let word = word_at(bytes, offset);
-            ambiguous(
-                offset,
-                "invalid UTF-8 mixed with valid UTF-8".to_owned(),
-                word,
-            )
+            ambiguous(offset, "invalid UTF-8 mixed with valid UTF-8".to_owned())
         }
-        EncodingVerdict::Binary if options.format == RecordFormat::Raw => Ok(Some(UTF_8)),
         EncodingVerdict::Binary => {
             let message = format!(
                 "the input is binary data, not text; set `format: {}` to read it unchanged",

@@ -95,8 +95,8 @@ impl LuaOutputConverter {
             Value::Nil => Json::Null,
             Value::LightUserData(pointer) if pointer.0.is_null() => Json::Null,
             Value::Boolean(flag) => Json::Bool(*flag),
-            Value::Integer(number) => self.number(old, *number as f64)?,
-            Value::Number(number) => self.number(old, *number)?,
+            Value::Integer(number) => Self::number(old, *number as f64)?,
+            Value::Number(number) => Self::number(old, *number)?,
             Value::String(text) => {
                 charge(text.as_bytes().len())?;
                 let text = text
@@ -114,11 +114,7 @@ impl LuaOutputConverter {
         })
     }
 
-    #[expect(
-        clippy::unused_self,
-        reason = "consistent with the other conversion methods"
-    )]
-    fn number(&self, old: Option<&Json>, updated: f64) -> mlua::Result<Json> {
+    fn number(old: Option<&Json>, updated: f64) -> mlua::Result<Json> {
         if let Some(Json::Number(old)) = old
             && old.as_str().parse::<f64>() == Ok(updated)
         {

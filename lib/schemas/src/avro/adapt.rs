@@ -138,14 +138,8 @@ fn adapt_record(
 ) -> Result<Value, SchemaViolation> {
     let mut adapted = Map::new();
     for field in &reader.fields {
-        let mut names = std::iter::once(&field.name).chain(&field.aliases);
-        let writer_field = names.find_map(|name| {
-            writer
-                .fields
-                .iter()
-                .find(|candidate| candidate.name == *name)
-        });
-        let present = writer_field
+        let present = writer
+            .field_read_as(field)
             .and_then(|writer_field| Some((writer_field, fields.remove(&writer_field.name)?)));
         let value = if let Some((writer_field, value)) = present {
             let value = adapt(

@@ -91,6 +91,15 @@ pub(super) struct AvroEnumType {
     pub(super) has_default: bool,
 }
 
+impl AvroRecordType {
+    /// Finds the field that a reader's field refers to, by its name or an alias.
+    pub(super) fn field_read_as(&self, reader: &AvroRecordField) -> Option<&AvroRecordField> {
+        std::iter::once(&reader.name)
+            .chain(&reader.aliases)
+            .find_map(|name| self.fields.iter().find(|field| field.name == *name))
+    }
+}
+
 impl AvroTypeName {
     fn new(name: &Name, aliases: Option<&Vec<Alias>>) -> Self {
         Self {

@@ -115,12 +115,7 @@ impl AvroEncoder<'_> {
             }
             (avro_type, Value::Number(input)) => encode_number(avro_type, input, value, out)?,
             (avro_type, Value::String(input)) => encode_string(avro_type, input, value, out)?,
-            (avro_type, value) => {
-                return Err(SchemaViolation::type_mismatch(
-                    value,
-                    expected_description(avro_type),
-                ));
-            }
+            (avro_type, value) => return Err(mismatch(avro_type, value)),
         }
         Ok(())
     }
@@ -241,25 +236,20 @@ pub(super) fn rank(avro_type: &AvroType, value: &Value) -> Option<u8> {
         | (AvroType::Array(_), Value::Array(_))
         | (AvroType::Record(_), Value::Object(_)) => 0,
         (AvroType::Map(_), Value::Object(_)) => 1,
-        (avro_type, Value::Number(number)) => {
-            let is_integer = number.is_i64() || number.is_u64();
-            match avro_type {
-                AvroType::Int => 0,
-                AvroType::Long => 1,
-                AvroType::Decimal { .. } => 2,
-                AvroType::BigDecimal => 3,
-                // Prefer the wider type, which represents everything the narrower one does.
-                AvroType::Double if is_integer => 4,
-                AvroType::Float if is_integer => 5,
-                AvroType::Double => 4,
-                AvroType::Float => 5,
-                AvroType::Date
-                | AvroType::Time(_)
-                | AvroType::Timestamp(_)
-                | AvroType::LocalTimestamp(_) => 6,
-                _ => return None,
-            }
-        }
+        (avro_type, Value::Number(_)) => match avro_type {
+            AvroType::Int => 0,
+            AvroType::Long => 1,
+            AvroType::Decimal { .. } => 2,
+            AvroType::BigDecimal => 3,
+            // Prefer the wider type, which represents everything the narrower one does.
+            AvroType::Double => 4,
+            AvroType::Float => 5,
+            AvroType::Date
+            | AvroType::Time(_)
+            | AvroType::Timestamp(_)
+            | AvroType::LocalTimestamp(_) => 6,
+            _ => return None,
+        },
         (avro_type, Value::String(text)) => match avro_type {
             AvroType::Uuid(_) => 0,
             AvroType::Date
@@ -345,12 +335,7 @@ fn encode_number(
             size,
         } => encode_decimal(input, *precision, *scale, *size, out)?,
         AvroType::BigDecimal => encode_big_decimal(input, out)?,
-        avro_type => {
-            return Err(SchemaViolation::type_mismatch(
-                value,
-                expected_description(avro_type),
-            ));
-        }
+        avro_type => return Err(mismatch(avro_type, value)),
     }
     Ok(())
 }
@@ -465,12 +450,7 @@ fn encode_string(
                 "NaN" => f64::NAN,
                 "Infinity" => f64::INFINITY,
                 "-Infinity" => f64::NEG_INFINITY,
-                _ => {
-                    return Err(SchemaViolation::type_mismatch(
-                        value,
-                        expected_description(avro_type),
-                    ));
-                }
+                _ => return Err(mismatch(avro_type, value)),
             };
             if matches!(avro_type, AvroType::Float) {
                 out.extend((number as f32).to_le_bytes());
@@ -478,12 +458,7 @@ fn encode_string(
                 out.extend(number.to_le_bytes());
             }
         }
-        avro_type => {
-            return Err(SchemaViolation::type_mismatch(
-                value,
-                expected_description(avro_type),
-            ));
-        }
+        avro_type => return Err(mismatch(avro_type, value)),
     }
     Ok(())
 }
@@ -511,9 +486,9 @@ fn describe_temporal(avro_type: &AvroType) -> String {
     }
 }
 
-/// Describes the JSON value a type expects, for error messages.
-fn expected_description(avro_type: &AvroType) -> &'static str {
-    match avro_type {
+/// Reports a mismatch, describing the JSON value that the type expects.
+fn mismatch(avro_type: &AvroType, value: &Value) -> SchemaViolation {
+    let expected = match avro_type {
         AvroType::Null => "null",
         AvroType::Boolean => "a boolean",
         AvroType::Int | AvroType::Long => "an integer",
@@ -533,7 +508,8 @@ fn expected_description(avro_type: &AvroType) -> &'static str {
         | AvroType::Enum(_)
         | AvroType::Fixed(..)
         | AvroType::Uuid(_) => "a string",
-    }
+    };
+    SchemaViolation::type_mismatch(value, expected)
 }
 
 fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {

@@ -100,14 +100,7 @@ impl AvroCompatibilityChecker<'_> {
             } else {
                 format!("{path}.{}", field.name)
             };
-            let mut names = std::iter::once(&field.name).chain(&field.aliases);
-            let writer_field = names.find_map(|name| {
-                writer
-                    .fields
-                    .iter()
-                    .find(|candidate| candidate.name == *name)
-            });
-            match writer_field {
+            match writer.field_read_as(field) {
                 Some(writer_field) => {
                     self.compare(field.type_id, writer_field.type_id, &field_path);
                 }

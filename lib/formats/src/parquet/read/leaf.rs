@@ -160,13 +160,7 @@ impl LeafType {
                 let bits = u16::from_le_bytes(bytes.try_into().ok()?);
                 float(half_to_float(bits))
             }
-            ColumnKind::Uuid => {
-                let mut text = format!("{:032x}", u128::from_be_bytes(bytes.try_into().ok()?));
-                for index in [20, 16, 12, 8] {
-                    text.insert(index, '-');
-                }
-                text.into()
-            }
+            ColumnKind::Uuid => uuid::Uuid::from_slice(bytes).ok()?.to_string().into(),
             ColumnKind::Interval => {
                 let part = |at: usize| Some(u32::from_le_bytes(*bytes.get(at..)?.first_chunk()?));
                 let (months, days, millis) = (part(0)?, part(4)?, part(8)?);
