@@ -7,6 +7,7 @@
     reason = "the docs of this internal crate are read with its source"
 )]
 
+mod document_changes;
 pub mod elasticsearch;
 #[cfg(feature = "mongodb")]
 pub mod mongodb;

@@ -59,14 +59,32 @@ pub fn batch_outcome(
             Some(index) if index == rejected.index => RecordOutcome::Rejected {
                 reason: rejected.reason.clone(),
             },
-            _ => RecordOutcome::Retry {
-                reason: "an earlier message, or one with the same sequence number, was rejected"
-                    .to_owned(),
-                after: None,
-            },
+            _ => retry_outcome(
+                "an earlier message, or one with the same sequence number, was rejected",
+            ),
         }
     });
     SinkWriteResult::Each(outcomes.collect())
+}
+
+/// Returns the result of a batch with these outcomes, which is `All` if every message was written.
+pub fn write_result(outcomes: Vec<RecordOutcome>) -> SinkWriteResult {
+    if outcomes
+        .iter()
+        .all(|outcome| *outcome == RecordOutcome::Written)
+    {
+        SinkWriteResult::All
+    } else {
+        SinkWriteResult::Each(outcomes)
+    }
+}
+
+/// Returns the outcome of a message to retry, for which the target has requested no delay.
+pub fn retry_outcome(reason: impl Into<String>) -> RecordOutcome {
+    RecordOutcome::Retry {
+        reason: reason.into(),
+        after: None,
+    }
 }
 
 /// Returns the index of the first record with the same sequence number. A workflow may turn one

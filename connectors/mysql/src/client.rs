@@ -224,6 +224,12 @@ impl MysqlSession {
         Ok(self.rows(sql).await?.into_iter().next())
     }
 
+    /// Runs a query and returns its first value, which is empty if there is no row.
+    pub(crate) async fn text(&mut self, sql: &str) -> Result<String, MysqlSessionError> {
+        let row = self.row(sql).await?;
+        Ok(row.map(|row| row.text(0)).unwrap_or_default())
+    }
+
     /// Sends a statement. Returns whether a result set follows, which must be read to the end.
     pub(crate) async fn query(&mut self, sql: &str) -> Result<bool, MysqlSessionError> {
         self.send_query(sql).await?;

@@ -8,12 +8,13 @@ use std::{
 };
 
 use hermod_connectors_kit::connection::{
-    access::TlsSettings,
+    access::{TlsSettings, check_host, check_transport},
     identity::{Identity, IdentitySettings, IdentityTarget},
     proxy::{ProxySelector, ProxySettings},
     tls::{DisabledTlsVersions, ServerTrust, TlsClientIdentity, build_client_config},
 };
-use hermod_sdk::{ConnectorError, ErrorKind, internal::MessageSizeLimit};
+use hermod_connectors_sql::{query::config::SqlReaderConfig, tls_mode::PostgresTlsMode};
+use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Secret, internal::MessageSizeLimit};
 use percent_encoding::percent_decode_str;
 use rustls::ClientConfig;
 use schemars::JsonSchema;
@@ -77,7 +78,81 @@ pub(crate) struct MysqlConnectParams {
 
 const DEFAULT_PORT: u16 = 3306;
 
+/// Copies the connection settings, which have the same names in the source and in the sink.
+macro_rules! reader_config {
+    ($config:expr) => {
+        hermod_connectors_sql::query::config::SqlReaderConfig {
+            connection_string: $config.connection_string.clone(),
+            path: None,
+            host: $config.host.clone(),
+            port: $config.port,
+            user: $config.user.clone(),
+            password: $config.password.clone(),
+            identity: $config.identity.clone(),
+            dbname: $config.dbname.clone(),
+            sslmode: $config.sslmode.map($crate::config::reader_tls_mode),
+            sslrootcert: $config.sslrootcert.clone(),
+            tls: $config.tls.clone(),
+            proxy: $config.proxy.clone(),
+            timeout_ms: hermod_connectors_sql::scan::STATEMENT_TIMEOUT_MS,
+            connect_timeout_ms: $config.connect_timeout_ms,
+        }
+    };
+}
+pub(crate) use reader_config;
+
+pub(crate) fn reader_tls_mode(mode: MysqlTlsMode) -> PostgresTlsMode {
+    match mode {
+        MysqlTlsMode::Disable => PostgresTlsMode::Disable,
+        MysqlTlsMode::Prefer => PostgresTlsMode::Prefer,
+        MysqlTlsMode::Require => PostgresTlsMode::Require,
+        MysqlTlsMode::VerifyCa => PostgresTlsMode::VerifyCa,
+        MysqlTlsMode::VerifyFull => PostgresTlsMode::VerifyFull,
+    }
+}
+
+/// Validates the host, the identity, TLS and the proxy.
+pub(crate) fn check_server(config: &SqlReaderConfig, problems: &mut ConfigProblems) {
+    let ca = config.sslrootcert.as_ref().map(|_| "sslrootcert");
+    check_transport((config.tls.as_ref(), config.proxy.as_ref()), ca, problems);
+    check_host(config.host.as_deref(), problems);
+    if let Some(identity) = &config.identity {
+        identity.check(
+            IdentityTarget::Database,
+            &[("password", config.password.is_some())],
+            problems,
+        );
+    }
+}
+
 impl MysqlConnectOptions {
+    /// Resolves secrets and builds the options.
+    pub(crate) fn from_config(config: &SqlReaderConfig) -> Result<Self, ConnectorError> {
+        let resolve = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
+        let mode = config.sslmode.map(|mode| match mode {
+            PostgresTlsMode::Disable => MysqlTlsMode::Disable,
+            PostgresTlsMode::Allow | PostgresTlsMode::Prefer => MysqlTlsMode::Prefer,
+            PostgresTlsMode::Require => MysqlTlsMode::Require,
+            PostgresTlsMode::VerifyCa => MysqlTlsMode::VerifyCa,
+            // `verify-full`, and any mode added later, gets the strictest checks.
+            _ => MysqlTlsMode::VerifyFull,
+        });
+        let params = MysqlConnectParams {
+            url: resolve(&config.connection_string)?,
+            host: config.host.clone(),
+            port: config.port,
+            user: config.user.clone(),
+            password: resolve(&config.password)?,
+            identity: config.identity.clone(),
+            database: config.dbname.clone(),
+            mode,
+            ca_file: config.sslrootcert.clone(),
+            tls: config.tls.clone().unwrap_or_default(),
+            proxy: config.proxy.clone(),
+        };
+        Self::from_params(params, Duration::from_millis(config.connect_timeout_ms))
+    }
+
     /// Builds the options, loading the configured certificates.
     pub(crate) fn from_params(
         params: MysqlConnectParams,

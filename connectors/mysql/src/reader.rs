@@ -10,10 +10,6 @@ mod transactions;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use hermod_connectors_kit::connection::{
-    access::{check_host, check_transport},
-    identity::IdentityTarget,
-};
 use hermod_connectors_sql::{
     query::{
         config::SqlReaderConfig,
@@ -26,10 +22,10 @@ use hermod_connectors_sql::{
 };
 use hermod_sdk::{Column, ColumnKind, ConfigProblems, ConnectorError, Dataset, ErrorKind, Secret};
 
-use super::{MysqlTlsMode, error::MysqlSessionError};
+use super::error::MysqlSessionError;
 use crate::{
     client::{MysqlSession, MysqlTextRow, quote_identifier, quote_literal},
-    config::{MysqlConnectOptions, MysqlConnectParams, parse_url},
+    config::{MysqlConnectOptions, check_server, parse_url},
     source::text_result::TextValueWriter,
 };
 
@@ -41,16 +37,7 @@ pub struct MysqlReader {
 
 /// Validates the connection settings.
 pub fn check(config: &SqlReaderConfig, problems: &mut ConfigProblems) {
-    let ca = config.sslrootcert.as_ref().map(|_| "sslrootcert");
-    check_transport((config.tls.as_ref(), config.proxy.as_ref()), ca, problems);
-    check_host(config.host.as_deref(), problems);
-    if let Some(identity) = &config.identity {
-        identity.check(
-            IdentityTarget::Database,
-            &[("password", config.password.is_some())],
-            problems,
-        );
-    }
+    check_server(config, problems);
     let text = config.connection_string.as_ref().and_then(Secret::literal);
     if let Some(Err(message)) = text.map(parse_url) {
         problems.add("/connection_string", message);
@@ -61,32 +48,6 @@ pub fn check(config: &SqlReaderConfig, problems: &mut ConfigProblems) {
             "`allow` is supported only for PostgreSQL; use `prefer`",
         );
     }
-}
-
-fn connect_options(config: &SqlReaderConfig) -> Result<MysqlConnectOptions, ConnectorError> {
-    let resolve = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
-    let mode = config.sslmode.map(|mode| match mode {
-        PostgresTlsMode::Disable => MysqlTlsMode::Disable,
-        PostgresTlsMode::Allow | PostgresTlsMode::Prefer => MysqlTlsMode::Prefer,
-        PostgresTlsMode::Require => MysqlTlsMode::Require,
-        PostgresTlsMode::VerifyCa => MysqlTlsMode::VerifyCa,
-        // `verify-full`, and any mode added later, gets the strictest checks.
-        _ => MysqlTlsMode::VerifyFull,
-    });
-    let params = MysqlConnectParams {
-        url: resolve(&config.connection_string)?,
-        host: config.host.clone(),
-        port: config.port,
-        user: config.user.clone(),
-        password: resolve(&config.password)?,
-        identity: config.identity.clone(),
-        database: config.dbname.clone(),
-        mode,
-        ca_file: config.sslrootcert.clone(),
-        tls: config.tls.clone().unwrap_or_default(),
-        proxy: config.proxy.clone(),
-    };
-    MysqlConnectOptions::from_params(params, Duration::from_millis(config.connect_timeout_ms))
 }
 
 /// Converts a server error and adds a suggested fix.
@@ -125,7 +86,7 @@ fn cursor_value(kind: ColumnKind, value: &[u8]) -> SqlCursorValue {
 impl MysqlReader {
     /// Connects to the server and prepares the session for reading.
     pub async fn connect(config: &SqlReaderConfig) -> Result<Self, ConnectorError> {
-        let options = connect_options(config)?;
+        let options = MysqlConnectOptions::from_config(config)?;
         let mut session = MysqlSession::connect(&options).await.map_err(with_hint)?;
         // Have the server cancel a query after the client has timed out.
         let timeout_setting = if session.is_mariadb() {

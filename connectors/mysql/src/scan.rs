@@ -7,10 +7,9 @@ use hermod_connectors_sql::{
     name::SqlTableName,
     query::{config::SqlReaderConfig, reader::SqlQueryOrigin},
     scan::{
-        STATEMENT_TIMEOUT_MS, claims::open_claim_store, pool::ConnectionPool,
-        sequences::advance_sequences, table::SqlTableScan, target::TargetConnections,
+        claims::open_claim_store, pool::ConnectionPool, sequences::advance_sequences,
+        table::SqlTableScan, target::TargetConnections,
     },
-    tls_mode::PostgresTlsMode,
 };
 use hermod_sdk::{
     ConnectorError, Dataset, Message, Position, SourceContext, SourceSequence,
@@ -23,8 +22,9 @@ use hermod_sdk::{
 use tokio::sync::OnceCell;
 
 use crate::{
-    MysqlOptions, MysqlSink, MysqlTlsMode,
+    MysqlOptions, MysqlSink,
     client::MysqlSession,
+    config::reader_config,
     reader::{MysqlReader, scan::MysqlScanReader},
     sink::store::{MysqlSinkConnection, MysqlSinkTarget},
     source::{
@@ -32,38 +32,6 @@ use crate::{
         catalog::scope::MysqlTableFilter, cutover, setup, stream::replica,
     },
 };
-
-/// Copies the connection settings, which have the same names in the source and in the sink.
-macro_rules! reader_config {
-    ($config:expr) => {
-        SqlReaderConfig {
-            connection_string: $config.connection_string.clone(),
-            path: None,
-            host: $config.host.clone(),
-            port: $config.port,
-            user: $config.user.clone(),
-            password: $config.password.clone(),
-            identity: $config.identity.clone(),
-            dbname: $config.dbname.clone(),
-            sslmode: $config.sslmode.map(reader_tls_mode),
-            sslrootcert: $config.sslrootcert.clone(),
-            tls: $config.tls.clone(),
-            proxy: $config.proxy.clone(),
-            timeout_ms: STATEMENT_TIMEOUT_MS,
-            connect_timeout_ms: $config.connect_timeout_ms,
-        }
-    };
-}
-
-fn reader_tls_mode(mode: MysqlTlsMode) -> PostgresTlsMode {
-    match mode {
-        MysqlTlsMode::Disable => PostgresTlsMode::Disable,
-        MysqlTlsMode::Prefer => PostgresTlsMode::Prefer,
-        MysqlTlsMode::Require => PostgresTlsMode::Require,
-        MysqlTlsMode::VerifyCa => PostgresTlsMode::VerifyCa,
-        MysqlTlsMode::VerifyFull => PostgresTlsMode::VerifyFull,
-    }
-}
 
 async fn connect(config: SqlReaderConfig) -> Result<MysqlScanReader, ConnectorError> {
     MysqlReader::connect(&config)

@@ -123,18 +123,26 @@ fn connect_any(
                 Err(error) => errors.push(error),
             }
         }
-        if errors.len() > 1 {
-            let reports: Vec<_> = errors.iter().map(ConnectorError::report).collect();
-            let message = format!(
-                "cannot connect to any server of `{}`: {}",
-                settings.display_name,
-                reports.join("; ")
-            );
-            return Err(errors[0].reworded(message));
-        }
-        let no_hosts = || ConnectorError::new(ErrorKind::Internal, "no host is configured");
-        Err(errors.pop().unwrap_or_else(no_hosts))
+        Err(no_server_error(settings, errors))
     })
+}
+
+/// Combines the errors of the attempts to connect to each server.
+pub(crate) fn no_server_error(
+    settings: &PgConnectSettings,
+    mut errors: Vec<ConnectorError>,
+) -> ConnectorError {
+    if errors.len() > 1 {
+        let reports: Vec<_> = errors.iter().map(ConnectorError::report).collect();
+        let message = format!(
+            "cannot connect to any server of `{}`: {}",
+            settings.display_name,
+            reports.join("; ")
+        );
+        return errors[0].reworded(message);
+    }
+    let no_hosts = || ConnectorError::new(ErrorKind::Internal, "no host is configured");
+    errors.pop().unwrap_or_else(no_hosts)
 }
 
 async fn connect_to(

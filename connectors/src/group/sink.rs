@@ -4,6 +4,7 @@ use std::{future::Future, mem, pin::Pin, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use hermod_connectors_kit::outcome::{retry_outcome, write_result};
 use hermod_sdk::{
     Batch, CommittedOffset, ConnectorError, ConnectorSpec, DeliveryGuarantee, ErrorKind,
     ErrorPolicy, FindingSeverity, Message, PreflightFinding, RecordOutcome, RequestFailure, Sink,
@@ -396,20 +397,9 @@ impl GroupBatchProgress {
 
     fn into_write_result(self) -> SinkWriteResult {
         let outcomes = self.outcomes.into_iter().map(|outcome| {
-            outcome.unwrap_or_else(|| RecordOutcome::Retry {
-                reason: "no sink in the group accepted the message".to_owned(),
-                after: None,
-            })
+            outcome.unwrap_or_else(|| retry_outcome("no sink in the group accepted the message"))
         });
-        let outcomes: Vec<_> = outcomes.collect();
-        if outcomes
-            .iter()
-            .all(|outcome| *outcome == RecordOutcome::Written)
-        {
-            SinkWriteResult::All
-        } else {
-            SinkWriteResult::Each(outcomes)
-        }
+        write_result(outcomes.collect())
     }
 }
 

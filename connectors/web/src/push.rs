@@ -66,11 +66,10 @@ fn message_id(headers: &HeaderMap, name: &str) -> Result<Text, PushRejection> {
     let Some(value) = headers.get(name) else {
         return Ok(Text::new());
     };
-    let malformed =
-        |problem| PushRejection::new(PushRejectionKind::Malformed, format!("`{name}` {problem}"));
+    let invalid = |problem| malformed(format!("`{name}` {problem}"));
     let text = value
         .to_str()
-        .map_err(|_| malformed("contains characters other than visible ASCII"))?
+        .map_err(|_| invalid("contains characters other than visible ASCII"))?
         .trim();
     // The header is specified as a quoted string, but most clients omit the quotes.
     let text = text
@@ -78,10 +77,14 @@ fn message_id(headers: &HeaderMap, name: &str) -> Result<Text, PushRejection> {
         .and_then(|rest| rest.strip_suffix('"'))
         .unwrap_or(text);
     match text.len() {
-        0 => Err(malformed("is empty")),
+        0 => Err(invalid("is empty")),
         1..=ID_BYTES_MAX => Ok(Text::from(text)),
-        _ => Err(malformed("is longer than 255 bytes")),
+        _ => Err(invalid("is longer than 255 bytes")),
     }
+}
+
+fn malformed(message: impl Into<String>) -> PushRejection {
+    PushRejection::new(PushRejectionKind::Malformed, message)
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Preflight checks against a cluster: topic discovery and configuration problems.
 
+use hermod_connectors_kit::finding::finding;
 use hermod_sdk::{ConnectorError, Dataset, FindingSeverity, PreflightFinding};
 use krafka::{
     Kafka,
@@ -29,11 +30,7 @@ pub(crate) async fn discover(kafka: &Kafka) -> Result<Vec<Dataset>, ConnectorErr
 }
 
 pub(crate) fn fault_finding(error: &ConnectorError) -> PreflightFinding {
-    let finding = PreflightFinding::new(FindingSeverity::Fault, error.to_string());
-    match error.remedy() {
-        Some(hint) => finding.with_remedy(hint),
-        None => finding,
-    }
+    finding(FindingSeverity::Fault, error)
 }
 
 pub(crate) fn findings(topic: &TopicDescription) -> Vec<PreflightFinding> {

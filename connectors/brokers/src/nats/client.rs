@@ -14,7 +14,10 @@ use std::{
 
 use async_nats::{
     Client, ConnectOptions, Event, RequestErrorKind, ServerError,
-    jetstream::{Context, context::ContextBuilder},
+    jetstream::{
+        Context,
+        context::{ContextBuilder, GetStreamByNameErrorKind},
+    },
 };
 use bytes::Bytes;
 use futures_util::FutureExt as _;
@@ -186,4 +189,16 @@ fn disable_reconnect(
             None
         }
     })
+}
+
+/// Returns the name of the stream that is bound to a subject, if there is one.
+pub(crate) async fn find_stream_name(
+    context: &Context,
+    subject: &str,
+) -> Result<Option<String>, ConnectorError> {
+    match context.stream_by_subject(subject).await {
+        Ok(name) => Ok(Some(name)),
+        Err(error) if error.kind() == GetStreamByNameErrorKind::NotFound => Ok(None),
+        Err(error) => Err(error::request_error(&error)),
+    }
 }

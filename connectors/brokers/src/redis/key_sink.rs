@@ -10,6 +10,7 @@ use std::collections::HashMap;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use hermod_connectors_kit::outcome::write_result;
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     DeliveryGuarantee, RecordOutcome, Sink, SinkCapabilities, SinkConnector, SinkContext,
@@ -160,13 +161,7 @@ impl Sink for RedisKeySink {
         write_keys(&mut nodes, by_key).await?;
         self.nodes = Some(nodes);
 
-        if outcomes
-            .iter()
-            .all(|outcome| *outcome == RecordOutcome::Written)
-        {
-            return Ok(SinkWriteResult::All);
-        }
-        Ok(SinkWriteResult::Each(outcomes))
+        Ok(write_result(outcomes))
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

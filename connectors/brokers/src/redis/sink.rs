@@ -13,10 +13,11 @@ mod placement;
 mod scan;
 
 use async_trait::async_trait;
+use hermod_connectors_kit::outcome::write_result;
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
-    Dataset, DeliveryGuarantee, PreflightFinding, RecordOutcome, Sink, SinkCapabilities,
-    SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TargetScan, Text,
+    Dataset, DeliveryGuarantee, PreflightFinding, Sink, SinkCapabilities, SinkConnector,
+    SinkContext, SinkDurability, SinkWriteResult, TargetScan, Text,
 };
 
 use self::{
@@ -96,13 +97,7 @@ impl RedisStreamSink {
         nodes.confirm().await?;
         self.expect_duplicates = !self.duplicates.is_empty();
 
-        if outcomes
-            .iter()
-            .all(|outcome| *outcome == RecordOutcome::Written)
-        {
-            return Ok(SinkWriteResult::All);
-        }
-        Ok(SinkWriteResult::Each(outcomes))
+        Ok(write_result(outcomes))
     }
 }
 

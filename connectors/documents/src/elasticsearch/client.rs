@@ -8,15 +8,11 @@ use std::{
 use bytes::Bytes;
 use hermod_connectors_kit::{
     connection::{
-        access::{AuthSettings, TlsSettings},
+        access::AuthSettings,
         compression::RequestCompression,
         identity::{IdentityTarget, RequestAuthenticator},
-        proxy::ProxySettings,
-        tls::{DisabledTlsVersions, ServerTrust, build_client_config},
-        web::{
-            HttpClientOptions, LimitedBody, SecretRedactor, SensitiveHeaders, display_url,
-            request_source,
-        },
+        service::WebAccess,
+        web::{LimitedBody, SecretRedactor, SensitiveHeaders, display_url, request_source},
     },
     http_status::{classify_status, retry_after},
 };
@@ -116,28 +112,14 @@ impl ElasticsearchClient {
         let identity = identity
             .map(|settings| settings.open(IdentityTarget::Search, host, options.proxy.as_ref()));
         let authenticator = RequestAuthenticator::new(identity, &mut headers);
+
+        let mut access = WebAccess::default();
+        access.tls.clone_from(&options.tls);
+        access.proxy.clone_from(&options.proxy);
+        access.connect_timeout_ms = options.connect_timeout_ms;
+        let timeout = Duration::from_millis(options.timeout_ms);
         let build_node = |url: Url| {
-            let client_options = HttpClientOptions {
-                tls: {
-                    let tls = options.tls.as_ref();
-                    // Otherwise the client would load the system trust store even for plain HTTP,
-                    // and fail on hosts that have none.
-                    let trust = match url.scheme() {
-                        "https" => tls.map_or(ServerTrust::Platform, TlsSettings::trust),
-                        _ => ServerTrust::RejectAll,
-                    };
-                    let identity = tls.and_then(TlsSettings::identity);
-                    build_client_config(&trust, identity.as_ref(), DisabledTlsVersions::default())?
-                },
-                proxy: options
-                    .proxy
-                    .as_ref()
-                    .map(ProxySettings::open)
-                    .transpose()?,
-                timeout: Some(Duration::from_millis(options.timeout_ms)),
-                connect_timeout: Duration::from_millis(options.connect_timeout_ms),
-            };
-            let client = client_options.client(&url, headers.all.clone())?;
+            let client = access.client(&url, headers.all.clone(), Some(timeout))?;
             let proxy = options
                 .proxy
                 .as_ref()

@@ -1,5 +1,6 @@
 //! Maps a bulk response to an outcome for each message.
 
+use hermod_connectors_kit::outcome::retry_outcome;
 use hermod_sdk::RecordOutcome;
 use serde::Deserialize;
 
@@ -128,19 +129,12 @@ impl BulkResponse {
             .map(|(result, change)| match &result.error {
                 // Deleting a missing document returns 404 without an error.
                 None if result.status < 300 || result.status == 404 => RecordOutcome::Written,
-                None => retry(format!(
+                None => retry_outcome(format!(
                     "the cluster returned status {} without an error reason",
                     result.status
                 )),
                 Some(cause) => classify_error(result.status, cause, mapper, change),
             })
-    }
-}
-
-fn retry(reason: String) -> RecordOutcome {
-    RecordOutcome::Retry {
-        reason,
-        after: None,
     }
 }
 
@@ -214,7 +208,7 @@ fn classify_error(
         _ => None,
     };
     if let Some(reason) = retry_reason {
-        return retry(format!("`{index}`: {reason}: {description}"));
+        return retry_outcome(format!("`{index}`: {reason}: {description}"));
     }
     let hint = if cause.mentions("Limit of total fields") {
         "; to fix it: raise `index.mapping.total_fields.limit`, or use fewer distinct fields"

@@ -1,12 +1,12 @@
 //! The `elasticsearch` sink: writes messages as documents.
 
 use async_trait::async_trait;
-use hermod_connectors_kit::shared_targets::SharedTargets;
+use hermod_connectors_kit::{outcome::write_result, shared_targets::SharedTargets};
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
-    Dataset, DeliveryGuarantee, ErrorKind, Message, OutputFormat, PreflightFinding, RecordOutcome,
-    Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
-    TableNotice, TargetRowId, TargetScan,
+    Dataset, DeliveryGuarantee, ErrorKind, Message, OutputFormat, PreflightFinding, Sink,
+    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice,
+    TargetRowId, TargetScan,
 };
 
 use super::{
@@ -70,12 +70,7 @@ impl Sink for ElasticsearchSink {
             .record_origins(&self.client, batch, index_of)
             .await;
         let outcomes = coalesced.outcomes(&change_outcomes);
-        let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
-        Ok(if outcomes.iter().all(is_written) {
-            SinkWriteResult::All
-        } else {
-            SinkWriteResult::Each(outcomes)
-        })
+        Ok(write_result(outcomes))
     }
 
     async fn identify_rows(

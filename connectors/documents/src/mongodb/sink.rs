@@ -15,7 +15,7 @@ mod tables;
 mod unchanged;
 
 use async_trait::async_trait;
-use hermod_connectors_kit::shared_targets::SharedTargets;
+use hermod_connectors_kit::{outcome::write_result, shared_targets::SharedTargets};
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     Dataset, DeliveryGuarantee, ErrorKind, Message, PreflightFinding, ReadBack, RecordOutcome,
@@ -106,12 +106,7 @@ impl Sink for MongodbSink {
             Err(_) if was_open => self.try_write(batch).await,
             result => result,
         }?;
-        let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
-        Ok(if outcomes.iter().all(is_written) {
-            SinkWriteResult::All
-        } else {
-            SinkWriteResult::Each(outcomes)
-        })
+        Ok(write_result(outcomes))
     }
 
     async fn identify_rows(

@@ -10,8 +10,8 @@ use std::{sync::Arc, time::Duration};
 use hermod_connectors_kit::connection::{
     access::{TlsSettings, check_transport},
     proxy::ProxySettings,
-    tls::{DisabledTlsVersions, ServerTrust, build_client_config},
-    web::{HttpClientOptions, display_url},
+    service::WebAccess,
+    web::display_url,
 };
 use hermod_sdk::{ConfigProblems, ConnectorError, ConnectorStability, ErrorKind, Secret};
 use object_store::{BackoffConfig, ObjectStore, RetryConfig};
@@ -113,23 +113,19 @@ impl Default for ObjectTransportConfig {
     }
 }
 
-/// Builds the client for a service.
-type ObjectStoreFactory =
-    Box<dyn FnOnce(ObjectStoreClientFactory) -> object_store::Result<Arc<dyn ObjectStore>>>;
-
 impl ObjectTransportConfig {
     /// Validates the settings.
     pub(super) fn check(&self, problems: &mut ConfigProblems) {
         check_transport((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
     }
 
-    /// Creates a bucket client without connecting.
-    fn open_bucket(
+    /// Creates a bucket client without connecting. `build_store` builds the service's client.
+    fn open_bucket<S: ObjectStore>(
         &self,
         title: &str,
         address: &str,
         sends_md5: bool,
-        build_store: ObjectStoreFactory,
+        build_store: impl FnOnce(ObjectStoreClientFactory) -> object_store::Result<S>,
     ) -> Result<ObjectBucket, ConnectorError> {
         let invalid = |message| ConnectorError::new(ErrorKind::Invalid, message);
         let url = parse_endpoint(address).map_err(invalid)?;
@@ -145,7 +141,7 @@ impl ObjectTransportConfig {
             invalid(format!("cannot create a client for {title}: {error}"))
         })?;
         Ok(ObjectBucket::new(
-            store,
+            Arc::new(store),
             // The path names the bucket.
             format!("{title} at `{}{}`", display_url(&url), url.path()),
             invalid_names,
@@ -153,21 +149,13 @@ impl ObjectTransportConfig {
     }
 
     fn client(&self, url: &Url) -> Result<reqwest::Client, ConnectorError> {
-        let tls = self.tls.as_ref();
-        // Even without TLS, the client would load the system certificates and fail if there are
-        // none.
-        let trust = match url.scheme() {
-            "https" => tls.map_or(ServerTrust::Platform, TlsSettings::trust),
-            _ => ServerTrust::RejectAll,
-        };
-        let identity = tls.and_then(TlsSettings::identity);
-        let settings = HttpClientOptions {
-            tls: build_client_config(&trust, identity.as_ref(), DisabledTlsVersions::default())?,
-            proxy: self.proxy.as_ref().map(ProxySettings::open).transpose()?,
-            timeout: Some(Duration::from_millis(self.timeout_ms)),
-            connect_timeout: Duration::from_millis(self.connect_timeout_ms),
-        };
-        settings.client(url, http::HeaderMap::new())
+        let mut access = WebAccess::default();
+        access.tls.clone_from(&self.tls);
+        access.proxy.clone_from(&self.proxy);
+        access.connect_timeout_ms = self.connect_timeout_ms;
+
+        let timeout = Duration::from_millis(self.timeout_ms);
+        access.client(url, http::HeaderMap::new(), Some(timeout))
     }
 }
 
@@ -186,20 +174,6 @@ fn parse_endpoint(text: &str) -> Result<Url, String> {
         );
     }
     Ok(url)
-}
-
-/// Rejects static credentials that are set together with `instance_credentials`.
-fn check_keys(
-    uses_instance_credentials: bool,
-    keys: &[(&str, bool)],
-    problems: &mut ConfigProblems,
-) {
-    for (name, is_set) in keys {
-        if uses_instance_credentials && *is_set {
-            let message = "conflicts with `instance_credentials`; set only one of them";
-            problems.add(format!("/{name}"), message);
-        }
-    }
 }
 
 fn check_endpoint(pointer: &str, address: Option<&String>, problems: &mut ConfigProblems) {

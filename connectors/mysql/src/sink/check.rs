@@ -144,8 +144,7 @@ async fn check_privileges(
     if missing.is_empty() {
         return Ok(None);
     }
-    let user = session.row("SELECT CURRENT_USER()").await?;
-    let user = user.map(|row| row.text(0)).unwrap_or_default();
+    let user = session.text("SELECT CURRENT_USER()").await?;
     let user = user.replace('@', "'@'");
     let text = format!(
         "the user has not been directly granted these privileges on database `{database}`: {missing}"

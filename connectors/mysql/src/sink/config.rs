@@ -1,11 +1,9 @@
 //! Configuration for the `mysql` sink.
 
-use std::{path::PathBuf, time::Duration};
+use std::path::PathBuf;
 
 use hermod_connectors_kit::connection::{
-    access::{TlsSettings, check_host, check_transport},
-    identity::{IdentitySettings, IdentityTarget},
-    proxy::ProxySettings,
+    access::TlsSettings, identity::IdentitySettings, proxy::ProxySettings,
 };
 use hermod_connectors_sql::{
     name::TableNameTemplate,
@@ -24,7 +22,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::config::{MysqlConnectOptions, MysqlConnectParams, MysqlTlsMode, parse_url};
+use crate::config::{MysqlConnectOptions, MysqlTlsMode, check_server, parse_url, reader_config};
 
 /// Configuration for the `mysql` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -233,21 +231,7 @@ impl MysqlOptions {
 
     /// Resolves secrets and loads the configured certificates.
     pub(crate) fn connect_options(&self) -> Result<MysqlConnectOptions, ConnectorError> {
-        let resolve = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
-        let params = MysqlConnectParams {
-            url: resolve(&self.connection_string)?,
-            host: self.host.clone(),
-            port: self.port,
-            user: self.user.clone(),
-            password: resolve(&self.password)?,
-            identity: self.identity.clone(),
-            database: self.dbname.clone(),
-            mode: self.sslmode,
-            ca_file: self.sslrootcert.clone(),
-            tls: self.tls.clone().unwrap_or_default(),
-            proxy: self.proxy.clone(),
-        };
-        MysqlConnectOptions::from_params(params, Duration::from_millis(self.connect_timeout_ms))
+        MysqlConnectOptions::from_config(&reader_config!(self))
     }
 
     pub(crate) fn write_settings(&self) -> Result<SqlWriteSettings, ConnectorError> {
@@ -284,16 +268,7 @@ impl MysqlOptions {
 
 impl ConnectorConfig for MysqlOptions {
     fn check(&self, problems: &mut ConfigProblems) {
-        let ca = self.sslrootcert.as_ref().map(|_| "sslrootcert");
-        check_transport((self.tls.as_ref(), self.proxy.as_ref()), ca, problems);
-        check_host(self.host.as_deref(), problems);
-        if let Some(identity) = &self.identity {
-            identity.check(
-                IdentityTarget::Database,
-                &[("password", self.password.is_some())],
-                problems,
-            );
-        }
+        check_server(&reader_config!(self), problems);
         if let Err(message) = TableNameTemplate::parse(&self.table) {
             problems.add("/table", message);
         }

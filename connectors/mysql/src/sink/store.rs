@@ -304,23 +304,6 @@ impl SqlSinkConnection for MysqlSinkConnection {
         outcome.into_result().map(drop).map_err(ddl_error)
     }
 
-    async fn load_table_state(
-        &mut self,
-        cx: &SinkContext,
-        key: &str,
-    ) -> Result<Vec<u8>, ConnectorError> {
-        offset_table::load_table_state(self, cx, key).await
-    }
-
-    async fn save_table_state(
-        &mut self,
-        cx: &SinkContext,
-        key: &str,
-        state: &[u8],
-    ) -> Result<(), ConnectorError> {
-        offset_table::save_table_state(self, cx, key, state).await
-    }
-
     async fn load_table_states(
         &mut self,
         cx: &SinkContext,

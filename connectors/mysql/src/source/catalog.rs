@@ -17,7 +17,7 @@ use super::codec::{
     },
 };
 use crate::{
-    client::{MysqlSession, MysqlTextRow, quote_literal},
+    client::{MysqlSession, MysqlTextRow, quote_identifier, quote_literal},
     error::MysqlSessionError,
 };
 use scope::MysqlTableFilter;
@@ -56,11 +56,6 @@ pub(crate) struct MysqlCatalogTable {
     pub(crate) is_versioned: bool,
     /// Columns of unsupported types, with the server's name for each type.
     pub(crate) unsupported_columns: Vec<(String, String)>,
-}
-
-/// Quotes an identifier with backticks.
-pub(crate) fn quote_identifier(name: &str) -> String {
-    format!("`{}`", name.replace('`', "``"))
 }
 
 impl MysqlCatalogTable {

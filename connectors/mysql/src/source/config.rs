@@ -1,11 +1,9 @@
 //! Configuration for the `mysql_cdc` source.
 
-use std::{path::PathBuf, time::Duration};
+use std::path::PathBuf;
 
 use hermod_connectors_kit::connection::{
-    access::{TlsSettings, check_host, check_transport},
-    identity::{IdentitySettings, IdentityTarget},
-    proxy::ProxySettings,
+    access::TlsSettings, identity::IdentitySettings, proxy::ProxySettings,
 };
 use hermod_connectors_sql::filter::{ColumnFilter, CopiedDefinition, TableFilter, TablePattern};
 use hermod_sdk::{
@@ -17,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::catalog::scope::{MysqlTableFilter, patterns::requote_all};
-use crate::config::{MysqlConnectOptions, MysqlConnectParams, MysqlTlsMode, parse_url};
+use crate::config::{MysqlConnectOptions, MysqlTlsMode, check_server, parse_url, reader_config};
 
 /// Where the source starts on its first run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -223,24 +221,9 @@ impl MysqlCdcConfig {
 
     /// Resolves secrets and loads the configured certificates.
     pub(crate) fn connect_options(&self) -> Result<MysqlConnectOptions, ConnectorError> {
-        let resolve = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
-        let params = MysqlConnectParams {
-            url: resolve(&self.connection_string)?,
-            host: self.host.clone(),
-            port: self.port,
-            user: self.user.clone(),
-            password: resolve(&self.password)?,
-            identity: self.identity.clone(),
-            database: self.dbname.clone(),
-            mode: self.sslmode,
-            ca_file: self.sslrootcert.clone(),
-            tls: self.tls.clone().unwrap_or_default(),
-            proxy: self.proxy.clone(),
-        };
-        let timeout = Duration::from_millis(self.connect_timeout_ms);
         Ok(MysqlConnectOptions {
             size_limit: self.size_limit,
-            ..MysqlConnectOptions::from_params(params, timeout)?
+            ..MysqlConnectOptions::from_config(&reader_config!(self))?
         })
     }
 
@@ -261,16 +244,7 @@ impl MysqlCdcConfig {
 
 impl ConnectorConfig for MysqlCdcConfig {
     fn check(&self, problems: &mut ConfigProblems) {
-        let ca = self.sslrootcert.as_ref().map(|_| "sslrootcert");
-        check_transport((self.tls.as_ref(), self.proxy.as_ref()), ca, problems);
-        check_host(self.host.as_deref(), problems);
-        if let Some(identity) = &self.identity {
-            identity.check(
-                IdentityTarget::Database,
-                &[("password", self.password.is_some())],
-                problems,
-            );
-        }
+        check_server(&reader_config!(self), problems);
         let literal = self
             .connection_string
             .as_ref()

@@ -54,7 +54,7 @@ pub(super) async fn connect(
     mut options: Config,
 ) -> Result<PgClientHandle, ConnectorError> {
     let transport = PgTransport::open(settings, server, options.get_ssl_mode()).await?;
-    let secured = AlreadySecured::new(transport.channel_binding());
+    let secured = AlreadySecured::new(transport.channel_binding.clone());
 
     let (driver_end, relay_end) = duplex(relay::BUFFER_BYTES);
     let local_settings = watch::Sender::new(String::new());

@@ -1,11 +1,6 @@
 //! The byte stream under a connection: plain TCP, TLS, or a Unix socket.
 
-use std::{
-    io,
-    path::Path,
-    pin::Pin,
-    task::{Context, Poll},
-};
+use std::{io, path::Path};
 
 use futures_util::future::BoxFuture;
 use hermod_connectors_kit::connection::proxy::dial;
@@ -14,7 +9,7 @@ use postgres_protocol::message::frontend;
 use rustls::pki_types::ServerName;
 use sha2::{Digest as _, Sha256, Sha384, Sha512};
 use tokio::{
-    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf},
+    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
     net::{TcpStream, UnixStream},
 };
 use tokio_postgres::{
@@ -30,11 +25,15 @@ use crate::{
 };
 
 /// A stream to a server.
-pub(crate) enum PgTransport {
-    Plain(TcpStream),
-    Unix(UnixStream),
-    Tls(Box<TlsStream<TcpStream>>),
+pub(crate) struct PgTransport {
+    pub(crate) stream: Box<dyn ByteStream>,
+    /// The channel binding data, if the stream is TLS and the server's certificate defines it.
+    pub(crate) channel_binding: Option<Vec<u8>>,
 }
+
+pub(crate) trait ByteStream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Sync + Unpin> ByteStream for S {}
 
 impl PgTransport {
     /// Connects to a server, and negotiates TLS as `mode` says.
@@ -48,7 +47,7 @@ impl PgTransport {
             if server.is_unix_socket() {
                 let socket = Path::new(&server.host).join(format!(".s.PGSQL.{}", server.port));
                 let stream = UnixStream::connect(socket).await.map_err(to_error)?;
-                return Ok(Self::Unix(stream));
+                return Ok(Self::plain(stream));
             }
             let address = server.address.map(|ip| ip.to_string());
             let host = address.as_deref().unwrap_or(&server.host);
@@ -57,13 +56,13 @@ impl PgTransport {
             stream.set_nodelay(true).map_err(to_error)?;
             settings.set_keepalive(&stream).map_err(to_error)?;
             if mode == SslMode::Disable {
-                return Ok(Self::Plain(stream));
+                return Ok(Self::plain(stream));
             }
             let sends_ssl_request =
                 settings.options.get_ssl_negotiation() == SslNegotiation::Postgres;
             if sends_ssl_request && !offers_tls(&mut stream).await.map_err(to_error)? {
                 if mode == SslMode::Prefer {
-                    return Ok(Self::Plain(stream));
+                    return Ok(Self::plain(stream));
                 }
                 return Err(hints::tls_unsupported(&server.display_name()));
             }
@@ -82,76 +81,39 @@ impl PgTransport {
                 .connect(name, stream)
                 .await
                 .map_err(to_error)?;
-            Ok(Self::Tls(Box::new(stream)))
+            Ok(Self {
+                channel_binding: channel_binding(&stream),
+                stream: Box::new(stream),
+            })
         })
     }
 
-    /// Returns the channel binding data: a hash of the server's certificate.
-    ///
-    /// Source: RFC 5929, section 4.1: the hash function is that of the certificate's signature,
-    /// with SHA-256 replacing weaker ones.
-    pub(crate) fn channel_binding(&self) -> Option<Vec<u8>> {
-        let Self::Tls(stream) = self else {
-            return None;
-        };
-        let certificate = stream.get_ref().1.peer_certificates()?.first()?;
-        let algorithm = Certificate::from_der(certificate).ok()?.signature_algorithm;
-        Some(match algorithm.oid.to_string().as_str() {
-            // RSA and ECDSA with SHA-1 or SHA-256; then with SHA-384; then with SHA-512.
-            "1.2.840.113549.1.1.5"
-            | "1.2.840.10045.4.1"
-            | "1.2.840.113549.1.1.11"
-            | "1.2.840.10045.4.3.2" => Sha256::digest(certificate).to_vec(),
-            "1.2.840.113549.1.1.12" | "1.2.840.10045.4.3.3" => Sha384::digest(certificate).to_vec(),
-            "1.2.840.113549.1.1.13" | "1.2.840.10045.4.3.4" => Sha512::digest(certificate).to_vec(),
-            // Other algorithms, such as Ed25519, define no hash function.
-            _ => return None,
-        })
-    }
-}
-
-impl AsyncRead for PgTransport {
-    fn poll_read(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_read(cx, buffer),
-            Self::Unix(stream) => Pin::new(stream).poll_read(cx, buffer),
-            Self::Tls(stream) => Pin::new(stream).poll_read(cx, buffer),
+    fn plain(stream: impl ByteStream + 'static) -> Self {
+        Self {
+            stream: Box::new(stream),
+            channel_binding: None,
         }
     }
 }
 
-impl AsyncWrite for PgTransport {
-    fn poll_write(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_write(cx, bytes),
-            Self::Unix(stream) => Pin::new(stream).poll_write(cx, bytes),
-            Self::Tls(stream) => Pin::new(stream).poll_write(cx, bytes),
-        }
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_flush(cx),
-            Self::Unix(stream) => Pin::new(stream).poll_flush(cx),
-            Self::Tls(stream) => Pin::new(stream).poll_flush(cx),
-        }
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_shutdown(cx),
-            Self::Unix(stream) => Pin::new(stream).poll_shutdown(cx),
-            Self::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
-        }
-    }
+/// Returns the channel binding data: a hash of the server's certificate.
+///
+/// Source: RFC 5929, section 4.1: the hash function is that of the certificate's signature,
+/// with SHA-256 replacing weaker ones.
+fn channel_binding(stream: &TlsStream<TcpStream>) -> Option<Vec<u8>> {
+    let certificate = stream.get_ref().1.peer_certificates()?.first()?;
+    let algorithm = Certificate::from_der(certificate).ok()?.signature_algorithm;
+    Some(match algorithm.oid.to_string().as_str() {
+        // RSA and ECDSA with SHA-1 or SHA-256; then with SHA-384; then with SHA-512.
+        "1.2.840.113549.1.1.5"
+        | "1.2.840.10045.4.1"
+        | "1.2.840.113549.1.1.11"
+        | "1.2.840.10045.4.3.2" => Sha256::digest(certificate).to_vec(),
+        "1.2.840.113549.1.1.12" | "1.2.840.10045.4.3.3" => Sha384::digest(certificate).to_vec(),
+        "1.2.840.113549.1.1.13" | "1.2.840.10045.4.3.4" => Sha512::digest(certificate).to_vec(),
+        // Other algorithms, such as Ed25519, define no hash function.
+        _ => return None,
+    })
 }
 
 /// Sends an `SSLRequest` and returns whether the server accepts it.

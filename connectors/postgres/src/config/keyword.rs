@@ -5,7 +5,7 @@
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
-use KeywordHandling::{Apply, OnlyValues, Unsupported};
+use KeywordHandling::{Apply, File, OnlyValues, Text, Unsupported};
 use hermod_connectors_kit::connection::tls::{DisabledTlsVersions, TlsClientIdentity};
 use hermod_connectors_sql::tls_mode::PostgresTlsMode;
 use tokio_postgres::config::ChannelBinding;
@@ -77,6 +77,10 @@ type ExpectedValue = &'static str;
 
 enum KeywordHandling {
     Apply(fn(&mut ConninfoSettings, &str) -> Result<(), ExpectedValue>),
+    /// Stored in this field as it is.
+    Text(fn(&mut ConninfoSettings) -> &mut Option<String>),
+    /// Stored in this field as a path.
+    File(fn(&mut ConninfoSettings) -> &mut Option<PathBuf>),
     /// Rejected, with an explanation or alternative.
     Unsupported(&'static str),
     /// Rejected unless the value is one of these, which have no effect.
@@ -91,13 +95,7 @@ const NO_REVOCATION: &str = "certificate revocation lists are not supported";
 
 /// All keywords, sorted by name.
 static KEYWORDS: &[(&str, KeywordHandling)] = &[
-    (
-        "application_name",
-        Apply(|s, v| {
-            s.application_name = non_empty(v);
-            Ok(())
-        }),
-    ),
+    ("application_name", Text(|s| &mut s.application_name)),
     ("channel_binding", Apply(channel_binding)),
     (
         "client_encoding",
@@ -107,19 +105,10 @@ static KEYWORDS: &[(&str, KeywordHandling)] = &[
         ),
     ),
     ("connect_timeout", Apply(connect_timeout)),
-    (
-        "dbname",
-        Apply(|s, v| {
-            s.dbname = non_empty(v);
-            Ok(())
-        }),
-    ),
+    ("dbname", Text(|s| &mut s.dbname)),
     (
         "fallback_application_name",
-        Apply(|s, v| {
-            s.fallback_application_name = non_empty(v);
-            Ok(())
-        }),
+        Text(|s| &mut s.fallback_application_name),
     ),
     ("gssdelegation", OnlyValues(&["0"], NO_KERBEROS)),
     (
@@ -167,13 +156,7 @@ static KEYWORDS: &[(&str, KeywordHandling)] = &[
     ("oauth_client_secret", Unsupported(NO_OAUTH)),
     ("oauth_issuer", Unsupported(NO_OAUTH)),
     ("oauth_scope", Unsupported(NO_OAUTH)),
-    (
-        "options",
-        Apply(|s, v| {
-            s.options = non_empty(v);
-            Ok(())
-        }),
-    ),
+    ("options", Text(|s| &mut s.options)),
     (
         "passfile",
         Unsupported(
@@ -181,13 +164,7 @@ static KEYWORDS: &[(&str, KeywordHandling)] = &[
              contains only the password: `${file:/path}`",
         ),
     ),
-    (
-        "password",
-        Apply(|s, v| {
-            s.password = non_empty(v);
-            Ok(())
-        }),
-    ),
+    ("password", Text(|s| &mut s.password)),
     ("port", Apply(ports)),
     (
         "replication",
@@ -254,13 +231,7 @@ static KEYWORDS: &[(&str, KeywordHandling)] = &[
             _ => Err("`TLSv1.2` or `TLSv1.3`"),
         }),
     ),
-    (
-        "sslcert",
-        Apply(|s, v| {
-            s.tls.certificate = non_empty(v).map(PathBuf::from);
-            Ok(())
-        }),
-    ),
+    ("sslcert", File(|s| &mut s.tls.certificate)),
     (
         "sslcertmode",
         Apply(|s, v| match v {
@@ -278,13 +249,7 @@ static KEYWORDS: &[(&str, KeywordHandling)] = &[
     ),
     ("sslcrl", Unsupported(NO_REVOCATION)),
     ("sslcrldir", Unsupported(NO_REVOCATION)),
-    (
-        "sslkey",
-        Apply(|s, v| {
-            s.tls.key = non_empty(v).map(PathBuf::from);
-            Ok(())
-        }),
-    ),
+    ("sslkey", File(|s| &mut s.tls.key)),
     (
         "sslkeylogfile",
         Unsupported("TLS key logging is not supported"),
@@ -314,13 +279,7 @@ static KEYWORDS: &[(&str, KeywordHandling)] = &[
              readable only by Hermod",
         ),
     ),
-    (
-        "sslrootcert",
-        Apply(|s, v| {
-            s.tls.ca_file = non_empty(v).map(PathBuf::from);
-            Ok(())
-        }),
-    ),
+    ("sslrootcert", File(|s| &mut s.tls.ca_file)),
     (
         "sslsni",
         Apply(|s, v| parse_flag(v).map(|is_on| s.tls.is_sni_disabled = !is_on)),
@@ -340,13 +299,7 @@ static KEYWORDS: &[(&str, KeywordHandling)] = &[
             Ok(())
         }),
     ),
-    (
-        "user",
-        Apply(|s, v| {
-            s.user = non_empty(v);
-            Ok(())
-        }),
-    ),
+    ("user", Text(|s| &mut s.user)),
 ];
 
 impl ConninfoSettings {
@@ -371,6 +324,8 @@ impl ConninfoSettings {
                 Apply(set) => set(&mut settings, value).map_err(|expected| {
                     format!("`{keyword}` in the connection string must be {expected}")
                 })?,
+                Text(field) => *field(&mut settings) = non_empty(value),
+                File(field) => *field(&mut settings) = non_empty(value).map(PathBuf::from),
                 OnlyValues(allowed, _) if allowed.contains(&value.to_lowercase().as_str()) => {}
                 OnlyValues(_, reason) | Unsupported(reason) => {
                     return Err(format!("`{keyword}` in the connection string: {reason}"));

@@ -255,7 +255,7 @@ pub struct PostgresOptions {
 }
 
 /// Maps each source table to a target table of the same name.
-fn default_table() -> String {
+pub(crate) fn default_table() -> String {
     "{schema}.{table}".to_owned()
 }
 

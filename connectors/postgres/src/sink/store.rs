@@ -332,33 +332,12 @@ impl SqlSinkConnection for PgStoreConnection {
             .map_err(ddl_error)
     }
 
-    async fn load_table_state(
-        &mut self,
-        cx: &SinkContext,
-        key: &str,
-    ) -> Result<Vec<u8>, ConnectorError> {
-        Ok(self
-            .load_table_states(cx, &[key.to_owned()])
-            .await?
-            .concat())
-    }
-
     async fn load_table_states(
         &mut self,
         cx: &SinkContext,
         keys: &[String],
     ) -> Result<Vec<Vec<u8>>, ConnectorError> {
         offsets::load_table_states(&self.client, &self.offset_table, cx, keys).await
-    }
-
-    async fn save_table_state(
-        &mut self,
-        cx: &SinkContext,
-        key: &str,
-        state: &[u8],
-    ) -> Result<(), ConnectorError> {
-        self.save_table_states(cx, &[(key.to_owned(), state.to_vec())])
-            .await
     }
 
     async fn save_table_states(

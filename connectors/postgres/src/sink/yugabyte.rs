@@ -29,7 +29,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    PostgresDataType, PostgresOptions, check, options::default_create_table, store::PgSinkBackend,
+    PostgresDataType, PostgresOptions, check,
+    options::{default_create_table, default_table},
+    store::PgSinkBackend,
 };
 use crate::config::{address::PgConnectSettings, default_connect_timeout_ms, default_timeout_ms};
 
@@ -178,10 +180,6 @@ pub struct YugabyteOptions {
 
 fn default_port() -> u16 {
     5433
-}
-
-fn default_table() -> String {
-    "{schema}.{table}".to_owned()
 }
 
 impl YugabyteOptions {

@@ -10,7 +10,7 @@ use hermod_sdk::Secret;
 use crate::tls_mode::PostgresTlsMode;
 
 /// The part of the `sql_query` configuration that a reader needs to connect to its database.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct SqlReaderConfig {
     /// URL or connection string of the database.
     pub connection_string: Option<Secret>,

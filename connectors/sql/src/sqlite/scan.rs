@@ -67,20 +67,10 @@ impl TableTarget for SqliteTableTarget {
 
 async fn connect(options: &SqliteSinkOptions) -> Result<SqliteScanReader, ConnectorError> {
     let config = SqlReaderConfig {
-        connection_string: None,
         path: Some(options.path.clone()),
-        host: None,
-        port: None,
-        user: None,
-        password: None,
-        identity: None,
-        dbname: None,
-        sslmode: None,
-        sslrootcert: None,
-        tls: None,
-        proxy: None,
         timeout_ms: options.timeout_ms,
         connect_timeout_ms: options.timeout_ms,
+        ..SqlReaderConfig::default()
     };
     SqliteReader::connect(&config)
         .await

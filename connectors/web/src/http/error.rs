@@ -3,7 +3,10 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hermod_connectors_kit::{
-    connection::web::{LimitedBody, SecretRedactor},
+    connection::{
+        proxy::connect_error_kind,
+        web::{LimitedBody, SecretRedactor, request_source},
+    },
     http_status::retry_after,
 };
 use hermod_sdk::{ConnectorError, ErrorCause, ErrorKind, RequestFailure};
@@ -63,8 +66,16 @@ pub(crate) fn response_error(
     }
 }
 
+/// Returns the error for a request that got no complete response.
+pub(super) fn no_response_error(message: String, error: reqwest::Error) -> ConnectorError {
+    ConnectorError::new(connect_error_kind(&error), message)
+        .denied()
+        .with_request_failure(failure_of_transport(&error))
+        .with_source(request_source(error))
+}
+
 /// Returns how far a request got that has no complete response.
-pub(super) fn failure_of_transport(error: &reqwest::Error) -> RequestFailure {
+fn failure_of_transport(error: &reqwest::Error) -> RequestFailure {
     if error.is_connect() || error.is_builder() {
         RequestFailure::NotSent
     } else if error.is_timeout() {

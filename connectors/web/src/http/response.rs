@@ -9,6 +9,7 @@ use bytes::Bytes;
 use hermod_connectors_kit::{
     connection::web::{SecretRedactor, display_url},
     http_status::{RETRY_AFTER_MAX, classify_status},
+    outcome::write_result,
 };
 use hermod_sdk::{ConnectorError, ErrorCause, ErrorKind, Message, RecordOutcome, SinkWriteResult};
 use reqwest::StatusCode;
@@ -184,13 +185,7 @@ impl HttpResponseSummary {
                 }
             })
             .collect();
-        if outcomes
-            .iter()
-            .all(|outcome| *outcome == RecordOutcome::Written)
-        {
-            return Ok(SinkWriteResult::All);
-        }
-        Ok(SinkWriteResult::Each(outcomes))
+        Ok(write_result(outcomes))
     }
 
     fn outcome_by_status(&self, item: &Value) -> RecordOutcome {

@@ -35,10 +35,10 @@ use hermod_connectors_kit::{
     connection::{
         compression::RequestCompression,
         identity::RequestAuthenticator,
-        proxy::connect_error_kind,
-        web::{LimitedBody, SecretRedactor, display_url, request_source},
+        web::{LimitedBody, SecretRedactor, display_url},
     },
     http_status::retry_after,
+    outcome::retry_outcome,
 };
 use hermod_sdk::{
     Batch, ConnectorError, ErrorKind, Message, OutputFormat, RecordOutcome, Sink, SinkRecord,
@@ -50,7 +50,7 @@ use reqwest::{
 };
 
 use super::{
-    error::{failure_of_status, failure_of_transport},
+    error::{failure_of_status, no_response_error},
     response::{HttpResponseSummary, RequestProperties},
 };
 use body::{BatchBody, content_type, idempotency_key, representation};
@@ -146,9 +146,8 @@ impl HttpSink {
         if is_all_written {
             return Ok(SinkWriteResult::All);
         }
-        outcomes.resize_with(batch.records.len(), || RecordOutcome::Retry {
-            reason: "an earlier message in the batch was not accepted".to_owned(),
-            after: None,
+        outcomes.resize_with(batch.records.len(), || {
+            retry_outcome("an earlier message in the batch was not accepted")
         });
         Ok(SinkWriteResult::Each(outcomes))
     }
@@ -432,13 +431,7 @@ fn transport_error(head: &RequestHead, error: reqwest::Error) -> ConnectorError 
     } else {
         "failed"
     };
-    ConnectorError::new(
-        connect_error_kind(&error),
-        format!("{} {verb}", describe(head)),
-    )
-    .denied()
-    .with_request_failure(failure_of_transport(&error))
-    .with_source(request_source(error))
+    no_response_error(format!("{} {verb}", describe(head)), error)
 }
 
 #[async_trait]

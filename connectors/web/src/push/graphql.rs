@@ -4,15 +4,16 @@ use bytes::Bytes;
 use hermod_sdk::{
     ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
     ConnectorStability, DeliveryGuarantee, Message, MessageMetadata, Payload, PushConnector,
-    PushProtocol, PushRejection, PushRejectionKind, PushRequest, PushSource, Secret,
-    SinkDurability, Text,
+    PushProtocol, PushRejection, PushRequest, PushSource, Secret, SinkDurability, Text,
 };
 use http::{HeaderMap, Method};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::push::{self, PushBody, api_key::ApiKey, key::field_key, verified::VerifiedBody};
+use crate::push::{
+    self, PushBody, api_key::ApiKey, key::field_key, malformed, verified::VerifiedBody,
+};
 
 /// Configuration of the `graphql` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -151,10 +152,6 @@ fn to_payload<'a>(body: &'a PushBody<'_>) -> (Payload, Option<&'a str>) {
         }
         _ => (Payload::from(body.bytes().clone()), content_type),
     }
-}
-
-fn malformed(message: impl Into<String>) -> PushRejection {
-    PushRejection::new(PushRejectionKind::Malformed, message)
 }
 
 impl PushConnector for GraphqlSource {

@@ -6,15 +6,14 @@ use bytes::Bytes;
 use hermod_sdk::{
     ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
     ConnectorStability, DeliveryGuarantee, Message, Operation, Payload, PushConnector,
-    PushProtocol, PushRejection, PushRejectionKind, PushRequest, PushSource, Secret,
-    SinkDurability, Text,
+    PushProtocol, PushRejection, PushRequest, PushSource, Secret, SinkDurability, Text,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use self::request::GrpcPublishRequest;
-use crate::push::{self, api_key::ApiKey, key::field_key, verified::VerifiedBody};
+use crate::push::{self, api_key::ApiKey, key::field_key, malformed, verified::VerifiedBody};
 
 /// Prefix of the metadata keys that are reserved for the engine.
 const RESERVED_PREFIX: &str = "_hermod_";
@@ -199,10 +198,6 @@ fn parse_operation(name: &str) -> Result<Operation, PushRejection> {
     operation.ok_or_else(|| {
         malformed("`operation` is not one of `create`, `update`, `delete`, `snapshot`, or empty")
     })
-}
-
-fn malformed(message: impl Into<String>) -> PushRejection {
-    PushRejection::new(PushRejectionKind::Malformed, message)
 }
 
 impl PushConnector for GrpcSource {

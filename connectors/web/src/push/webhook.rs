@@ -146,10 +146,7 @@ impl PushSource for WebhookEndpoint {
     ) -> Result<Vec<Message>, PushRejection> {
         let is_get = request.method == Method::GET && self.accepts_get(request);
         if request.method != Method::POST && !is_get {
-            return Err(PushRejection::new(
-                PushRejectionKind::Malformed,
-                "only `POST` is supported",
-            ));
+            return Err(push::malformed("only `POST` is supported"));
         }
 
         let body = self.verified(request, body)?;

@@ -5,6 +5,7 @@ mod encoder;
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
+use hermod_connectors_kit::outcome::write_result;
 use hermod_sdk::{
     Batch, BroadcastEvent, BroadcastOptions, BroadcastPublisher, ConfigProblems, ConnectorConfig,
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
@@ -181,13 +182,8 @@ impl Sink for SseSink {
                 RecordOutcome::Rejected { reason }
             });
         }
-        let all_accepted = events.len() == outcomes.len();
         self.broadcast.publish(&batch.token, events)?;
-        Ok(if all_accepted {
-            SinkWriteResult::All
-        } else {
-            SinkWriteResult::Each(outcomes)
-        })
+        Ok(write_result(outcomes))
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use hermod_connectors_kit::outcome::retry_outcome;
 use hermod_sdk::{
     Batch, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
     ConnectorStability, DeliveryGuarantee, ErrorKind, OutputFormat, RecordOutcome, Sink,
@@ -125,9 +126,8 @@ impl WebSocketSink {
                 break;
             }
         }
-        outcomes.resize_with(batch.records.len(), || RecordOutcome::Retry {
-            reason: "an earlier message was not accepted".to_owned(),
-            after: None,
+        outcomes.resize_with(batch.records.len(), || {
+            retry_outcome("an earlier message was not accepted")
         });
         Ok(SinkWriteResult::Each(outcomes))
     }

@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
+use hermod_connectors_kit::outcome::{retry_outcome, write_result};
 use hermod_sdk::{Batch, ConnectorError, RecordOutcome, SinkRecord, SinkWriteResult};
 
 use super::{config::MqttSinkConfig, in_flight::Qos2Exchanges};
@@ -237,14 +238,14 @@ impl<'a> MqttBatchDelivery<'a> {
             0..0x80 => RecordOutcome::Written,
             NOT_AUTHORIZED if is_only_topic => {
                 self.is_unauthorized = true;
-                retry(describe_reason(reason))
+                retry_outcome(describe_reason(reason))
             }
             // These codes concern the topic, size or payload of this message.
             NOT_AUTHORIZED | 0x90 | 0x95 | 0x99 => RecordOutcome::Rejected {
                 reason: describe_reason(reason),
             },
             // Quotas, and the generic codes that brokers use for a failed queue or plugin.
-            _ => retry(describe_reason(reason)),
+            _ => retry_outcome(describe_reason(reason)),
         }
     }
 
@@ -278,21 +279,8 @@ impl<'a> MqttBatchDelivery<'a> {
         let retry_reason = retry_reason.unwrap_or_default();
         let outcomes = self.outcomes.into_iter();
         let outcomes: Vec<_> = outcomes
-            .map(|outcome| outcome.unwrap_or_else(|| retry(retry_reason.clone())))
+            .map(|outcome| outcome.unwrap_or_else(|| retry_outcome(retry_reason.clone())))
             .collect();
-        if outcomes
-            .iter()
-            .all(|outcome| *outcome == RecordOutcome::Written)
-        {
-            return SinkWriteResult::All;
-        }
-        SinkWriteResult::Each(outcomes)
-    }
-}
-
-fn retry(reason: String) -> RecordOutcome {
-    RecordOutcome::Retry {
-        reason,
-        after: None,
+        write_result(outcomes)
     }
 }

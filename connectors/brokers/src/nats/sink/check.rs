@@ -5,7 +5,10 @@ use hermod_sdk::{ConnectorError, ErrorKind, FindingSeverity, PreflightFinding};
 
 use super::NatsOptions;
 use crate::nats::{
-    client::NatsConnection, error, preflight::check_storage, subject::NatsSubjectRoute,
+    client::{NatsConnection, find_stream_name},
+    error,
+    preflight::check_storage,
+    subject::NatsSubjectRoute,
 };
 
 /// Returns the findings for the stream that the sink writes to.
@@ -20,18 +23,12 @@ pub(crate) async fn check_sink(
     let connection = NatsConnection::open(&options.access).await?;
     let context = connection.jetstream(&options.access, options.domain.as_deref());
     let lookup = async {
-        use async_nats::jetstream::context::GetStreamByNameErrorKind::NotFound;
-
-        let name = match context.stream_by_subject(subject).await {
-            Ok(name) => name,
-            Err(error) if error.kind() == NotFound => {
-                let text = format!("no stream is bound to subject `{subject}`");
-                let hint = format!("nats stream add --subjects \"{subject}\"");
-                return Ok(vec![
-                    PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(hint),
-                ]);
-            }
-            Err(error) => return Err(error::request_error(&error)),
+        let Some(name) = find_stream_name(&context, subject).await? else {
+            let text = format!("no stream is bound to subject `{subject}`");
+            let hint = format!("nats stream add --subjects \"{subject}\"");
+            return Ok(vec![
+                PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(hint),
+            ]);
         };
         let stream = context.get_stream(&name).await;
         let stream = stream.map_err(|error| error::stream_error(&name, &error))?;

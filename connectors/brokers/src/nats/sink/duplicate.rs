@@ -12,6 +12,7 @@ use async_nats::{
     },
 };
 use futures_util::{FutureExt as _, StreamExt as _, future::BoxFuture, stream};
+use hermod_connectors_kit::outcome::retry_outcome;
 use hermod_sdk::{Message, OutputFormat, RecordOutcome};
 
 use super::NatsOptions;
@@ -96,10 +97,7 @@ impl<'a> NatsDuplicate<'a> {
                 "stream `{}` reported the message as a duplicate but does not contain it",
                 self.stream
             );
-            return RecordOutcome::Retry {
-                reason,
-                after: None,
-            };
+            return retry_outcome(reason);
         }
         let has_other_payload = self
             .payload

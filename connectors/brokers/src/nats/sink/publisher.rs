@@ -19,6 +19,7 @@ use async_nats::{
         message::PublishMessage,
     },
 };
+use hermod_connectors_kit::outcome::{retry_outcome, write_result};
 use hermod_sdk::{
     Batch, ConnectorError, ErrorCause, ErrorKind, Message, RecordOutcome, SinkWriteResult,
 };
@@ -196,12 +197,7 @@ impl JetStreamPublisher {
             }
             outcomes[index] = outcome;
         }
-        let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
-        Ok(if outcomes.iter().all(is_written) {
-            SinkWriteResult::All
-        } else {
-            SinkWriteResult::Each(outcomes)
-        })
+        Ok(write_result(outcomes))
     }
 
     /// Returns the likeliest reason why a message was not acknowledged. The server reports a
@@ -285,10 +281,7 @@ impl<'a> NatsBatchProgress<'a> {
         let reason = self.blocked_reason.as_deref();
         let reason = reason.unwrap_or("blocked by an earlier message that no stream accepted");
         for outcome in &mut self.outcomes[index..] {
-            *outcome = RecordOutcome::Retry {
-                reason: reason.to_owned(),
-                after: None,
-            };
+            *outcome = retry_outcome(reason);
         }
     }
 
@@ -375,10 +368,7 @@ async fn no_responders_outcome(
         // Messages for other subjects must not be blocked by this one.
         return RecordOutcome::Rejected { reason };
     }
-    RecordOutcome::Retry {
-        reason,
-        after: None,
-    }
+    retry_outcome(reason)
 }
 
 /// Returns the outcome of a message that the server rejected, or `None` if the server did not
@@ -392,10 +382,7 @@ fn rejection_outcome(error: &PublishError) -> Option<RecordOutcome> {
             RecordOutcome::Rejected { reason }
         }
         // The stream is full, leaderless or sealed, which is not specific to this message.
-        _ => RecordOutcome::Retry {
-            reason,
-            after: None,
-        },
+        _ => retry_outcome(reason),
     })
 }
 

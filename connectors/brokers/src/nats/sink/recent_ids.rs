@@ -13,14 +13,13 @@ use async_nats::{
     jetstream::{
         Context,
         consumer::{AckPolicy, DeliverPolicy, pull},
-        context::GetStreamByNameErrorKind,
         stream::RetentionPolicy,
     },
 };
 use futures_util::StreamExt as _;
 use hermod_sdk::ConnectorError;
 
-use crate::nats::error;
+use crate::nats::{client::find_stream_name, error};
 
 /// Maximum number of subjects to look up streams for. Each costs a request, and batches rarely span
 /// more (I9).
@@ -42,12 +41,8 @@ impl RecentMessageIds {
         let mut ids = Self::default();
         let mut streams = BTreeSet::new();
         for subject in subjects.iter().take(MAX_SUBJECTS) {
-            match context.stream_by_subject(subject).await {
-                Ok(name) => drop(streams.insert(name)),
-                // A missing stream is reported when publishing.
-                Err(error) if error.kind() == GetStreamByNameErrorKind::NotFound => {}
-                Err(error) => return Err(error::request_error(&error)),
-            }
+            // A missing stream is reported when publishing.
+            streams.extend(find_stream_name(context, subject).await?);
         }
         for name in streams {
             let read_future = ids.read_stream(context, &name, limit);

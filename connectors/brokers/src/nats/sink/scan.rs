@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use async_nats::jetstream::{
     consumer::{AckPolicy, Consumer, DeliverPolicy, pull},
-    context::GetStreamByNameErrorKind,
     stream::RetentionPolicy,
 };
 use async_trait::async_trait;
@@ -13,7 +12,10 @@ use futures_util::StreamExt as _;
 use hermod_sdk::{ConnectorError, ErrorKind, TargetScan};
 
 use super::NatsOptions;
-use crate::nats::{client::NatsConnection, error};
+use crate::nats::{
+    client::{NatsConnection, find_stream_name},
+    error,
+};
 
 /// Number of messages fetched at a time.
 const FETCH_SIZE: u64 = 500;
@@ -38,12 +40,8 @@ impl NatsSubjectScan {
         let connection = NatsConnection::open(&options.access).await?;
         let context = connection.jetstream(&options.access, options.domain.as_deref());
         let lookup = async {
-            let name = match context.stream_by_subject(subject).await {
-                Ok(name) => name,
-                Err(error) if error.kind() == GetStreamByNameErrorKind::NotFound => {
-                    return Ok(None);
-                }
-                Err(error) => return Err(error::request_error(&error)),
+            let Some(name) = find_stream_name(&context, subject).await? else {
+                return Ok(None);
             };
             let stream = context.get_stream(&name).await;
             let stream = stream.map_err(|error| error::stream_error(&name, &error))?;

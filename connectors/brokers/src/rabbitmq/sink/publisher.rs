@@ -9,6 +9,7 @@
 use std::collections::{HashMap, VecDeque};
 
 use futures_util::future::BoxFuture;
+use hermod_connectors_kit::outcome::{retry_outcome, write_result};
 use hermod_sdk::{
     Batch, ConnectorError, ErrorKind, Message, OutputFormat, RecordOutcome, SinkWriteResult,
     internal::Opaque,
@@ -340,18 +341,11 @@ impl PublishProgress<'_> {
             }
             for outcome in &mut self.outcomes[first..] {
                 if *outcome == RecordOutcome::Written {
-                    let reason = reason.clone();
-                    let after = None;
-                    *outcome = RecordOutcome::Retry { reason, after };
+                    *outcome = retry_outcome(reason.clone());
                 }
             }
         }
-        let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
-        Ok(if self.outcomes.iter().all(is_written) {
-            SinkWriteResult::All
-        } else {
-            SinkWriteResult::Each(self.outcomes)
-        })
+        Ok(write_result(self.outcomes))
     }
 }
 

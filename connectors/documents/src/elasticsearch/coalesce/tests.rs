@@ -1,5 +1,6 @@
 use hermod_sdk::{
-    BatchToken, Column, ColumnKind, Message, Operation, RowMetadata, RowSchema, SinkRecord,
+    BatchToken, Column, ColumnKind, Message, Operation, RecordOutcome, RowMetadata, RowSchema,
+    SinkRecord,
 };
 
 use super::*;

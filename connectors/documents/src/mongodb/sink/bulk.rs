@@ -4,6 +4,7 @@
 use std::collections::{HashMap, VecDeque};
 
 use bson::{RawArrayBuf, RawDocumentBuf, raw::cstr, rawdoc};
+use hermod_connectors_kit::outcome::retry_outcome;
 use hermod_sdk::{ConnectorError, ErrorKind, RecordOutcome};
 
 use super::{
@@ -291,8 +292,7 @@ impl MongodbBulkWrite<'_, '_> {
 }
 
 fn retry(collection: &str, server_error: &MongodbServerError) -> RecordOutcome {
-    RecordOutcome::Retry {
-        reason: format!("`{collection}` temporarily cannot accept the document: {server_error}"),
-        after: None,
-    }
+    retry_outcome(format!(
+        "`{collection}` temporarily cannot accept the document: {server_error}"
+    ))
 }

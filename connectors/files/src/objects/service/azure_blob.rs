@@ -1,19 +1,14 @@
 //! Azure Blob Storage.
 
-use std::sync::Arc;
-
 use hermod_connectors_kit::connection::identity::{AzureIdentity, IdentitySettings};
 use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
-use object_store::{
-    ObjectStore,
-    azure::{AzureCredential, MicrosoftAzureBuilder},
-};
+use object_store::azure::{AzureCredential, MicrosoftAzureBuilder};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint, check_keys,
+    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint,
     credentials::{self, IdentityProvider},
     resolve_secret,
 };
@@ -85,7 +80,6 @@ impl ObjectService for AzureBlob {
             ("access_key", self.access_key.is_some()),
             ("sas_token", self.sas_token.is_some()),
         ];
-        check_keys(self.instance_credentials, &keys, problems);
         credentials::check(
             self.identity.as_ref(),
             "azure",
@@ -127,16 +121,10 @@ impl ObjectService for AzureBlob {
         } else {
             builder = builder.with_skip_signature(true);
         }
-        let build_store = |connector| {
-            let store = builder.with_http_connector(connector).build()?;
-            Ok(Arc::new(store) as Arc<dyn ObjectStore>)
-        };
-        transport.open_bucket(
-            &format!("container `{}`", self.container),
-            &address,
-            false,
-            Box::new(build_store),
-        )
+        let title = format!("container `{}`", self.container);
+        transport.open_bucket(&title, &address, false, |connector| {
+            builder.with_http_connector(connector).build()
+        })
     }
 
     fn example() -> Value {

@@ -11,13 +11,21 @@ use object_store::{
 
 use super::ObjectTransportConfig;
 
-/// Validates `identity`, whose type must be `expected`.
+/// Rejects static credentials that are set together with `instance_credentials`, and validates
+/// `identity`, whose type must be `expected`.
 pub(super) fn check(
     identity: Option<&IdentitySettings>,
     expected: &str,
     (uses_instance_credentials, keys): (bool, &[(&str, bool)]),
     problems: &mut ConfigProblems,
 ) {
+    for (name, is_set) in keys {
+        if uses_instance_credentials && *is_set {
+            let message = "conflicts with `instance_credentials`; set only one of them";
+            problems.add(format!("/{name}"), message);
+        }
+    }
+
     let Some(identity) = identity else { return };
     let alternatives = [keys, &[("instance_credentials", uses_instance_credentials)]].concat();
     identity.check(IdentityTarget::Storage, &alternatives, problems);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use hermod_connectors_kit::connection::identity::{GoogleIdentity, IdentitySettings};
 use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
 use object_store::{
-    ObjectStore, StaticCredentialProvider,
+    StaticCredentialProvider,
     gcp::{GcpCredential, GoogleCloudStorageBuilder},
 };
 use schemars::JsonSchema;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint, check_keys,
+    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint,
     credentials::{self, IdentityProvider},
     resolve_secret,
 };
@@ -73,7 +73,6 @@ impl ObjectService for Gcs {
     fn check(&self, problems: &mut ConfigProblems) {
         check_endpoint("/endpoint", self.endpoint.as_ref(), problems);
         let keys = [("credentials_json", self.credentials_json.is_some())];
-        check_keys(self.instance_credentials, &keys, problems);
         credentials::check(
             self.identity.as_ref(),
             "google",
@@ -112,16 +111,10 @@ impl ObjectService for Gcs {
                 .with_credentials(Arc::new(anonymous))
                 .with_skip_signature(true);
         }
-        let build_store = |connector| {
-            let store = builder.with_http_connector(connector).build()?;
-            Ok(Arc::new(store) as Arc<dyn ObjectStore>)
-        };
-        transport.open_bucket(
-            &format!("bucket `{}`", self.bucket),
-            address,
-            false,
-            Box::new(build_store),
-        )
+        let title = format!("bucket `{}`", self.bucket);
+        transport.open_bucket(&title, address, false, |connector| {
+            builder.with_http_connector(connector).build()
+        })
     }
 
     fn example() -> Value {

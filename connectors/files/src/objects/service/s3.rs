@@ -1,19 +1,14 @@
 //! Amazon S3 and S3-compatible services.
 
-use std::sync::Arc;
-
 use hermod_connectors_kit::connection::identity::{AwsIdentity, IdentitySettings};
 use hermod_sdk::{ConfigProblems, ConnectorError, ConnectorStability, Secret};
-use object_store::{
-    ObjectStore,
-    aws::{AmazonS3Builder, AwsCredential},
-};
+use object_store::aws::{AmazonS3Builder, AwsCredential};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint, check_keys,
+    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint,
     credentials::{self, IdentityProvider},
     resolve_secret,
 };
@@ -131,7 +126,6 @@ impl ObjectService for S3 {
             ("secret_key", self.secret_key.is_some()),
             ("session_token", self.session_token.is_some()),
         ];
-        check_keys(self.instance_credentials, &keys, problems);
         credentials::check(
             self.identity.as_ref(),
             "aws",
@@ -177,16 +171,10 @@ impl ObjectService for S3 {
         } else {
             builder = builder.with_skip_signature(true);
         }
-        let build_store = |connector| {
-            let store = builder.with_http_connector(connector).build()?;
-            Ok(Arc::new(store) as Arc<dyn ObjectStore>)
-        };
-        transport.open_bucket(
-            &format!("bucket `{}`", self.bucket),
-            &address,
-            true,
-            Box::new(build_store),
-        )
+        let title = format!("bucket `{}`", self.bucket);
+        transport.open_bucket(&title, &address, true, |connector| {
+            builder.with_http_connector(connector).build()
+        })
     }
 
     fn example() -> Value {

@@ -39,10 +39,10 @@ impl MysqlGrant {
 
 impl MysqlAccount {
     pub(crate) async fn load(session: &mut MysqlSession) -> Result<Self, MysqlSessionError> {
-        let user = session.row("SELECT CURRENT_USER()").await?;
+        let user = session.text("SELECT CURRENT_USER()").await?;
         let rows = session.rows("SHOW GRANTS").await?;
         Ok(Self {
-            user: user.map(|row| row.text(0)).unwrap_or_default(),
+            user,
             grants: rows
                 .iter()
                 .filter_map(|row| MysqlGrant::parse(&row.text(0)))

@@ -12,10 +12,10 @@ use super::{
     xa::{self, XaListing},
 };
 use crate::{
-    client::{MysqlSession, MysqlTextRow, quote_literal},
+    client::{MysqlSession, MysqlTextRow, quote_identifier, quote_literal},
     error::MysqlSessionError,
     source::{
-        catalog::{MysqlCatalogTable, quote_identifier},
+        catalog::MysqlCatalogTable,
         codec::{
             binlog::BinlogParseError,
             change::{MessageIds, RowMessageBuilder},

@@ -77,8 +77,8 @@ impl InFlightCommits {
     ) -> Result<Self, MysqlSessionError> {
         let (mut gtids, mut anonymous) = (Vec::new(), 0);
         if settings.has_gtids {
-            let owned = session.row("SELECT @@GLOBAL.gtid_owned").await?;
-            gtids = owned_gtids(&owned.map(|row| row.text(0)).unwrap_or_default());
+            let owned = session.text("SELECT @@GLOBAL.gtid_owned").await?;
+            gtids = owned_gtids(&owned);
         }
         if settings.has_anonymous {
             let sql = "SHOW GLOBAL STATUS LIKE 'Ongoing_anonymous_transaction_count'";
@@ -326,8 +326,7 @@ async fn subtract_gtids(
     }
     let (set, subset) = (quote_literal(gtids), quote_literal(&excluded.join(",")));
     let sql = format!("SELECT GTID_SUBTRACT({set}, {subset})");
-    let row = session.row(&sql).await?;
-    Ok(row.map(|row| row.text(0)).unwrap_or_default())
+    session.text(&sql).await
 }
 
 #[cfg(test)]

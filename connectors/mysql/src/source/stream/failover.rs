@@ -5,7 +5,6 @@ use hermod_sdk::ConnectorError;
 use crate::{
     client::{MysqlSession, MysqlTextRow},
     config::MysqlConnectOptions,
-    error::MysqlSessionError,
     source::{
         codec::binlog::gtid::GtidSet,
         position::{MysqlCdcPosition, MysqlSnapshotRequest},
@@ -30,13 +29,13 @@ pub(crate) async fn check_gtids(
         return Err(no_gtids_error());
     }
     let missing = if session.is_mariadb() {
-        let logged = select_variable(session, "@@GLOBAL.gtid_binlog_state").await?;
+        let logged = session.text("SELECT @@GLOBAL.gtid_binlog_state").await?;
         // Transactions that the replica was provisioned with before its binlog started.
-        let initial = select_variable(session, "@@GLOBAL.gtid_slave_pos").await?;
+        let initial = session.text("SELECT @@GLOBAL.gtid_slave_pos").await?;
         ours.missing_from(&format!("{logged},{initial}"))
     } else {
         ours.difference(&parse_gtids(
-            &select_variable(session, "@@GLOBAL.gtid_executed").await?,
+            &session.text("SELECT @@GLOBAL.gtid_executed").await?,
         ))
     };
     if !missing.is_empty() {
@@ -45,7 +44,7 @@ pub(crate) async fn check_gtids(
     if session.is_mariadb() {
         return Ok(());
     }
-    let purged = parse_gtids(&select_variable(session, "@@GLOBAL.gtid_purged").await?);
+    let purged = parse_gtids(&session.text("SELECT @@GLOBAL.gtid_purged").await?);
     if purged.is_empty() || ours.covers(&purged) {
         return Ok(());
     }
@@ -56,14 +55,6 @@ pub(crate) async fn check_gtids(
 
 fn parse_gtids(text: &str) -> GtidSet {
     text.parse().unwrap_or_else(|_| GtidSet::empty(false))
-}
-
-async fn select_variable(
-    session: &mut MysqlSession,
-    name: &str,
-) -> Result<String, MysqlSessionError> {
-    let row = session.row(&format!("SELECT {name}")).await?;
-    Ok(row.map(|row| row.text(0)).unwrap_or_default())
 }
 
 /// Builds the error for emitted transactions that the new server lacks. It may still receive them

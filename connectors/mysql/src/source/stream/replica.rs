@@ -26,13 +26,12 @@ pub(crate) async fn server_identity(
 ) -> Result<String, MysqlSessionError> {
     const UNKNOWN_VARIABLE: u16 = 1193;
     if !session.is_mariadb() {
-        match session.row("SELECT @@server_uuid").await {
+        match session.text("SELECT @@server_uuid").await {
             Err(error) if error.code() == Some(UNKNOWN_VARIABLE) => {}
-            row => return Ok(row?.map(|row| row.text(0)).unwrap_or_default()),
+            uuid => return uuid,
         }
     }
-    let row = session.row("SELECT @@server_id").await?;
-    Ok(row.map(|row| row.text(0)).unwrap_or_default())
+    session.text("SELECT @@server_id").await
 }
 
 /// Returns the end of the binlog as a start position.
@@ -47,12 +46,10 @@ pub(crate) async fn latest_position(
 pub(crate) async fn earliest_position(
     session: &mut MysqlSession,
 ) -> Result<MysqlCdcPosition, MysqlSessionError> {
-    let row = session.row("SHOW BINARY LOGS").await?;
-    let file = row.map(|row| row.text(0)).unwrap_or_default();
+    let file = session.text("SHOW BINARY LOGS").await?;
     let mut gtids = String::new();
     if !session.is_mariadb() {
-        let purged = session.row("SELECT @@GLOBAL.gtid_purged").await?;
-        gtids = purged.map(|row| row.text(0)).unwrap_or_default();
+        gtids = session.text("SELECT @@GLOBAL.gtid_purged").await?;
     }
     position_at(
         session,
@@ -76,11 +73,7 @@ pub(crate) async fn position_at(
             quote_literal(&coordinates.file),
             coordinates.offset
         );
-        session
-            .row(&sql)
-            .await?
-            .map(|row| row.text(0))
-            .unwrap_or_default()
+        session.text(&sql).await?
     } else {
         coordinates.gtids
     };

@@ -27,7 +27,7 @@ pub(super) async fn run(
     driver.read_exact(&mut rewriter.to_server[4..]).await?;
 
     let (mut driver_reader, mut driver_writer) = split(driver);
-    let (mut server_reader, mut server_writer) = split(server);
+    let (mut server_reader, mut server_writer) = split(server.stream);
     let mut from_driver = BytesMut::new();
     let mut from_server = BytesMut::new();
     // TLS may still hold data after the buffer has been emptied.

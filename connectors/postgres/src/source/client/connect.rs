@@ -14,6 +14,7 @@ use super::{
 };
 use crate::{
     client::{
+        no_server_error,
         pooler::statement_mode_error,
         transport::{PgTransport, connect_error},
     },
@@ -60,11 +61,6 @@ impl PgCdcEndpoint {
         })
     }
 
-    /// Returns `host:port/database`, for error messages.
-    pub(crate) fn display_name(&self) -> &str {
-        &self.settings.display_name
-    }
-
     /// Connects to the first suitable server.
     pub(crate) async fn connect(
         &self,
@@ -98,17 +94,7 @@ impl PgCdcEndpoint {
                 Err(error) => errors.push(error),
             }
         }
-        if errors.len() > 1 {
-            let reports: Vec<_> = errors.iter().map(ConnectorError::report).collect();
-            let display_name = self.display_name();
-            let message = format!(
-                "cannot connect to any server of `{display_name}`: {}",
-                reports.join("; ")
-            );
-            return Err(errors[0].reworded(message));
-        }
-        let no_hosts = || ConnectorError::new(ErrorKind::Internal, "no host is configured");
-        Err(errors.pop().unwrap_or_else(no_hosts))
+        Err(no_server_error(&self.settings, errors))
     }
 
     async fn connect_to(

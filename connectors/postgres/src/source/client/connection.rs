@@ -154,7 +154,7 @@ impl PgWireConnection {
 
     /// Returns the channel binding data of this connection.
     pub(crate) fn channel_binding(&self) -> Option<Vec<u8>> {
-        self.transport.channel_binding()
+        self.transport.channel_binding.clone()
     }
 
     /// Reads the server's startup parameters up to `ReadyForQuery`.
@@ -186,8 +186,8 @@ impl PgWireConnection {
     /// Sends complete messages.
     pub(crate) async fn send(&mut self, messages: &[u8]) -> Result<(), PgWireError> {
         let sent = timeout(READ_TIMEOUT, async {
-            self.transport.write_all(messages).await?;
-            self.transport.flush().await
+            self.transport.stream.write_all(messages).await?;
+            self.transport.stream.flush().await
         });
         Ok(sent.await.map_err(|_| timeout_error(READ_TIMEOUT))??)
     }
@@ -207,7 +207,8 @@ impl PgWireConnection {
             _ => 0,
         };
         self.read_buffer.reserve(needed.max(READ_BYTES));
-        if self.transport.read_buf(&mut self.read_buffer).await? == 0 {
+        let stream = &mut self.transport.stream;
+        if stream.read_buf(&mut self.read_buffer).await? == 0 {
             let message = "the server closed the connection";
             return Err(io::Error::new(io::ErrorKind::UnexpectedEof, message).into());
         }
@@ -345,6 +346,12 @@ impl PgWireConnection {
                 _ => {}
             }
         }
+    }
+
+    /// Runs statements and returns their first value that is not NULL.
+    pub(crate) async fn query_value(&mut self, sql: &str) -> Result<Option<String>, PgWireError> {
+        let rows = self.query(sql).await?;
+        Ok(rows.into_iter().flatten().flatten().next())
     }
 
     /// Starts a `COPY … TO STDOUT`. Read its rows with [`next_copy_row`](Self::next_copy_row).

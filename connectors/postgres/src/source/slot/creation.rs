@@ -47,14 +47,10 @@ pub(crate) async fn create(
         tracing::debug!(%error, "the server cannot notice a closed connection while it waits");
     }
     // The server must time out before the client does, or a half-created slot would remain.
-    let rows = connection
-        .query("SET lock_timeout = '50min'; SELECT pg_backend_pid()")
-        .await?;
-    let pid = rows
-        .into_iter()
-        .flatten()
-        .flatten()
-        .find_map(|pid| pid.parse().ok());
+    let pid = connection
+        .query_value("SET lock_timeout = '50min'; SELECT pg_backend_pid()")
+        .await?
+        .and_then(|pid| pid.parse().ok());
 
     connection.read_timeout = LONG_READ_TIMEOUT;
     let rows = tokio::select! {

@@ -421,12 +421,9 @@ async fn read_txid_snapshot(
         "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT {snapshot}; \
          SELECT txid_current_snapshot(); COMMIT"
     );
-    let rows = snapshot_session.query(&sql).await?;
-    let txid_snapshot = rows
-        .into_iter()
-        .flatten()
-        .flatten()
-        .next()
+    let txid_snapshot = snapshot_session
+        .query_value(&sql)
+        .await?
         .unwrap_or_default();
     Ok(if txid_snapshot.len() > BYTES_MAX {
         String::new()
@@ -445,12 +442,9 @@ async fn export_resume_snapshot(
 ) -> Result<String, ConnectorError> {
     loop {
         let begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT pg_export_snapshot()";
-        let rows = snapshot_session.query(begin).await?;
-        let snapshot = rows
-            .into_iter()
-            .flatten()
-            .flatten()
-            .next()
+        let snapshot = snapshot_session
+            .query_value(begin)
+            .await?
             .unwrap_or_default();
         if txid_snapshot.is_empty() {
             return Ok(snapshot);

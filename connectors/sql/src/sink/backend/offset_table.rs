@@ -70,18 +70,14 @@ fn sink_predicate(client: &impl SqlTextClient, cx: &SinkContext) -> String {
     format!("workflow = {workflow} AND sink = {sink}")
 }
 
-fn insert(client: &impl SqlTextClient, cx: &SinkContext, stream: &str, epoch: i64) -> String {
+fn insert<C: SqlTextClient>(client: &C, cx: &SinkContext, stream: &str, epoch: i64) -> String {
     let names = [&*cx.workflow, &*cx.sink, stream].map(|name| client.literal(name));
     format!(
         "INSERT INTO {} (workflow, sink, stream, epoch) VALUES ({}, {epoch}) {}",
         client.offset_table_name(),
         names.join(", "),
-        on_conflict_ignore(client)
+        C::ON_CONFLICT_IGNORE
     )
-}
-
-fn on_conflict_ignore<C: SqlTextClient>(_client: &C) -> &'static str {
-    C::ON_CONFLICT_IGNORE
 }
 
 fn integer(row: &SqlTextRow, index: usize) -> Result<Option<i64>, ConnectorError> {
@@ -254,16 +250,6 @@ pub async fn other_writers<C: SqlTextClient>(
     Ok(rows.into_iter().filter_map(writer).collect())
 }
 
-/// Reads the table state that is stored under a key. Empty if there is none.
-pub async fn load_table_state<C: SqlTextClient>(
-    client: &mut C,
-    cx: &SinkContext,
-    key: &str,
-) -> Result<Vec<u8>, ConnectorError> {
-    let mut states = load_table_states(client, cx, &[key.to_owned()]).await?;
-    Ok(states.pop().unwrap_or_default())
-}
-
 /// Reads several table states, in the order of their keys.
 pub async fn load_table_states<C: SqlTextClient>(
     client: &mut C,
@@ -285,16 +271,6 @@ pub async fn load_table_states<C: SqlTextClient>(
     let selects: Vec<&str> = selects.iter().map(String::as_str).collect();
     let results = client.query_all_as_text(&selects).await?;
     results.iter().map(|rows| stored_bytes(rows)).collect()
-}
-
-/// Stores a table state under a key.
-pub async fn save_table_state<C: SqlTextClient>(
-    client: &mut C,
-    cx: &SinkContext,
-    key: &str,
-    state: &[u8],
-) -> Result<(), ConnectorError> {
-    save_table_states(client, cx, &[(key.to_owned(), state.to_vec())]).await
 }
 
 /// Stores several table states, whose keys are distinct.

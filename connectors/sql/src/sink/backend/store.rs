@@ -207,7 +207,10 @@ pub trait SqlSinkConnection: Send + 'static {
         &mut self,
         cx: &SinkContext,
         key: &str,
-    ) -> Result<Vec<u8>, ConnectorError>;
+    ) -> Result<Vec<u8>, ConnectorError> {
+        let mut states = self.load_table_states(cx, &[key.to_owned()]).await?;
+        Ok(states.pop().unwrap_or_default())
+    }
 
     /// Stores a table state, in the open transaction if there is one.
     async fn save_table_state(
@@ -215,32 +218,24 @@ pub trait SqlSinkConnection: Send + 'static {
         cx: &SinkContext,
         key: &str,
         state: &[u8],
-    ) -> Result<(), ConnectorError>;
+    ) -> Result<(), ConnectorError> {
+        self.save_table_states(cx, &[(key.to_owned(), state.to_vec())])
+            .await
+    }
 
     /// Reads several table states, in the order of their keys.
     async fn load_table_states(
         &mut self,
         cx: &SinkContext,
         keys: &[String],
-    ) -> Result<Vec<Vec<u8>>, ConnectorError> {
-        let mut states = Vec::with_capacity(keys.len());
-        for key in keys {
-            states.push(self.load_table_state(cx, key).await?);
-        }
-        Ok(states)
-    }
+    ) -> Result<Vec<Vec<u8>>, ConnectorError>;
 
     /// Stores several table states, whose keys are distinct.
     async fn save_table_states(
         &mut self,
         cx: &SinkContext,
         states: &[(String, Vec<u8>)],
-    ) -> Result<(), ConnectorError> {
-        for (key, state) in states {
-            self.save_table_state(cx, key, state).await?;
-        }
-        Ok(())
-    }
+    ) -> Result<(), ConnectorError>;
 
     /// Runs DDL statements outside a transaction. Fails with
     /// [`Rejected`](hermod_sdk::ErrorKind::Rejected) if the table or its rows do not allow them.

@@ -4,7 +4,7 @@ use std::{ops::Deref, sync::Arc};
 
 use hermod_connectors_kit::offset::LockedSqlOffset;
 use hermod_sdk::{
-    Batch, CommittedOffset, ConnectorError, Position, SinkContext, SinkHost,
+    Batch, BatchToken, CommittedOffset, ConnectorError, Position, SinkContext, SinkHost,
     internal::{OffsetWatch, TargetObserver, target_observer},
 };
 
@@ -62,6 +62,20 @@ impl WatchedContext {
         self.observer
             .as_ref()
             .map_or(&self.own_watch, |observer| observer.watch())
+    }
+
+    /// Returns a batch for work that involves no records and no offset, such as looking up a table.
+    pub(crate) fn empty_batch(&self) -> Batch {
+        Batch {
+            records: Vec::new(),
+            token: BatchToken {
+                stream: self.cx.stream.clone(),
+                epoch: self.cx.epoch,
+                first: 0,
+                last: 0,
+                position: None,
+            },
+        }
     }
 
     /// Acquires the sink's offsets in the database at `location`, and shows the watch that of its stream.

@@ -6,8 +6,8 @@
 use std::collections::HashSet;
 
 use hermod_sdk::{
-    Batch, BatchToken, Column, ConnectorError, ErrorKind, Message, Payload, SinkContext,
-    SinkRecord, TableDefinition, TableEvent, Text, internal::TableNotices,
+    Column, ConnectorError, ErrorKind, Message, Payload, SinkContext, SinkRecord, TableDefinition,
+    TableEvent, Text, internal::TableNotices,
 };
 use serde::{Deserialize, Serialize};
 
@@ -119,16 +119,7 @@ impl<'a> DefinitionApplier<'a> {
         deadline: &WriteDeadline,
     ) -> Result<(), ConnectorError> {
         // No row is written, and the warnings are logged, so nothing else needs the notices.
-        let batch = Batch {
-            records: Vec::new(),
-            token: BatchToken {
-                stream: self.cx.stream.clone(),
-                epoch: self.cx.epoch,
-                first: 0,
-                last: 0,
-                position: None,
-            },
-        };
+        let batch = self.cx.empty_batch();
         let mut tables = TableManager {
             store,
             catalog: &mut self.catalog,

@@ -1,6 +1,6 @@
 //! Tells the engine which rows messages would replace.
 
-use hermod_sdk::{Batch, BatchToken, ConnectorError, Message, TargetRowId};
+use hermod_sdk::{ConnectorError, Message, TargetRowId};
 
 use super::batch_write::SqlBatchWrite;
 use crate::sink::{backend::store::SqlSinkConnection, rows::identity::RowKeySource};
@@ -18,7 +18,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                 .collect());
         }
 
-        let empty = self.empty_batch();
+        let empty = self.cx.empty_batch();
         let runs: Vec<_> = messages
             .chunk_by(|one, next| one.has_same_table(next))
             .collect();
@@ -47,7 +47,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                 RowKeySource::of_configured(&configured),
             )
         } else {
-            let empty = self.empty_batch();
+            let empty = self.cx.empty_batch();
             match self.tables(&empty).try_find(message).await? {
                 None => return Ok(false),
                 Some((_, None)) => return Ok(true),
@@ -65,19 +65,5 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             return Ok(false);
         };
         Ok(!self.store.may_have_row(&table, &key).await?)
-    }
-
-    /// Looking up a table involves no records and no offset.
-    fn empty_batch(&self) -> Batch {
-        Batch {
-            records: Vec::new(),
-            token: BatchToken {
-                stream: self.cx.stream.clone(),
-                epoch: self.cx.epoch,
-                first: 0,
-                last: 0,
-                position: None,
-            },
-        }
     }
 }

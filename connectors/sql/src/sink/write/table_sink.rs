@@ -3,9 +3,8 @@
 use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use hermod_sdk::{
-    Batch, BatchToken, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, Message,
-    RecordOutcome, SinkContext, SinkHost, SinkWriteResult, TableNotice, TargetRowId,
-    internal::BlockPreload,
+    Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, Message, RecordOutcome,
+    SinkContext, SinkHost, SinkWriteResult, TableNotice, TargetRowId, internal::BlockPreload,
 };
 use tokio::time::{Instant, timeout};
 
@@ -409,16 +408,7 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
     async fn check_offset(&mut self) -> Result<(), ConnectorError> {
         let mut session = self.take_session().await?;
         let SqlSinkSetup { cx, limit, .. } = &*self.setup;
-        let empty = Batch {
-            records: Vec::new(),
-            token: BatchToken {
-                stream: cx.stream.clone(),
-                epoch: cx.epoch,
-                first: 0,
-                last: 0,
-                position: None,
-            },
-        };
+        let empty = cx.empty_batch();
         timeout(*limit, read_committed(&mut session.store, cx, &empty))
             .await
             .map_err(|_| timed_out("reading the sink's offset", *limit))??;

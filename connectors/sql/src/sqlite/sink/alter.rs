@@ -30,7 +30,7 @@ const UNSUPPORTED_KEYWORDS: [&str; 10] = [
     "WITHOUT",
 ];
 
-fn text(row: &SqlTextRow, index: usize) -> String {
+pub(super) fn text(row: &SqlTextRow, index: usize) -> String {
     row.get(index).cloned().flatten().unwrap_or_default()
 }
 

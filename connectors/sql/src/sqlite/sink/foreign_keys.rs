@@ -2,11 +2,9 @@
 
 use hermod_sdk::{ConnectorError, internal::BrokenForeignKey};
 
+use super::alter::text;
 use crate::{
-    sink::{
-        offset_table::{SqlTextClient, SqlTextRow},
-        table::SqlTargetTable,
-    },
+    sink::{offset_table::SqlTextClient, table::SqlTargetTable},
     sqlite::statement::quote_identifier,
 };
 
@@ -89,8 +87,4 @@ pub(crate) async fn broken_foreign_keys(
         }
     }
     Ok(broken)
-}
-
-fn text(row: &SqlTextRow, index: usize) -> String {
-    row.get(index).cloned().flatten().unwrap_or_default()
 }

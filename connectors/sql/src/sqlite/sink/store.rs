@@ -264,21 +264,23 @@ impl SqlSinkConnection for SqliteSinkConnection {
         self.run_ddl(&statements).await
     }
 
-    async fn load_table_state(
+    async fn load_table_states(
         &mut self,
         cx: &SinkContext,
-        key: &str,
-    ) -> Result<Vec<u8>, ConnectorError> {
-        offset_table::load_table_state(self, cx, key).await
+        keys: &[String],
+    ) -> Result<Vec<Vec<u8>>, ConnectorError> {
+        offset_table::load_table_states(self, cx, keys).await
     }
 
-    async fn save_table_state(
+    async fn save_table_states(
         &mut self,
         cx: &SinkContext,
-        key: &str,
-        state: &[u8],
+        states: &[(String, Vec<u8>)],
     ) -> Result<(), ConnectorError> {
-        offset_table::save_table_state(self, cx, key, state).await
+        for state in states {
+            offset_table::save_table_states(self, cx, std::slice::from_ref(state)).await?;
+        }
+        Ok(())
     }
 
     async fn execute_ddl(

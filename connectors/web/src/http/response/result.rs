@@ -10,7 +10,10 @@
 
 use std::time::Duration;
 
-use hermod_connectors_kit::connection::web::SecretRedactor;
+use hermod_connectors_kit::{
+    connection::web::SecretRedactor,
+    outcome::{retry_outcome, write_result},
+};
 use hermod_sdk::{ConnectorError, ErrorKind, Message, RecordOutcome, SinkWriteResult};
 use reqwest::StatusCode;
 use serde_json::{Map, Value};
@@ -162,10 +165,9 @@ fn preserve_order(outcomes: impl Iterator<Item = RecordOutcome>) -> SinkWriteRes
     let mut retrying = false;
     let outcomes: Vec<_> = outcomes
         .map(|outcome| match outcome {
-            RecordOutcome::Written if retrying => RecordOutcome::Retry {
-                reason: "an earlier message in the batch was not accepted".to_owned(),
-                after: None,
-            },
+            RecordOutcome::Written if retrying => {
+                retry_outcome("an earlier message in the batch was not accepted")
+            }
             RecordOutcome::Retry { .. } => {
                 retrying = true;
                 outcome
@@ -173,13 +175,7 @@ fn preserve_order(outcomes: impl Iterator<Item = RecordOutcome>) -> SinkWriteRes
             _ => outcome,
         })
         .collect();
-    if outcomes
-        .iter()
-        .all(|outcome| *outcome == RecordOutcome::Written)
-    {
-        return SinkWriteResult::All;
-    }
-    SinkWriteResult::Each(outcomes)
+    write_result(outcomes)
 }
 
 /// Finds the array with one result per message: the response itself, or one of its fields.

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
+use hermod_connectors_kit::outcome::retry_outcome;
 use hermod_sdk::{
     Message, MessageMetadata, Operation, OutputFormat, RecordOutcome, SinkRecord, SinkWriteResult,
 };
@@ -118,10 +119,9 @@ impl BatchBody {
             .into_iter()
             .map(|rejection| match rejection {
                 Some(reason) => RecordOutcome::Rejected { reason },
-                None => sent_outcomes.next().unwrap_or(RecordOutcome::Retry {
-                    reason: "the sink has no result for this message".to_owned(),
-                    after: None,
-                }),
+                None => sent_outcomes
+                    .next()
+                    .unwrap_or_else(|| retry_outcome("the sink has no result for this message")),
             });
         SinkWriteResult::Each(merged.collect())
     }

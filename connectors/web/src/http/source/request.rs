@@ -7,7 +7,7 @@ use hermod_connectors_kit::{
     connection::{
         identity::RequestAuthenticator,
         service::set_parameter,
-        web::{LimitedBody, SecretRedactor, display_url, request_source},
+        web::{LimitedBody, SecretRedactor, display_url},
     },
     http_status::classify_status,
 };
@@ -26,7 +26,7 @@ use super::{
     config::{HttpFormat, HttpSourceConfig, HttpSourceMethod},
     position::CacheValidators,
 };
-use crate::http::{error::failure_of_transport, response_error};
+use crate::http::{error::no_response_error, response_error};
 
 /// A request for one page.
 #[derive(Clone, Debug, PartialEq)]
@@ -150,14 +150,7 @@ impl PageResponse {
 }
 
 fn transport_error(url: &Url, error: reqwest::Error) -> ConnectorError {
-    let message = format!("cannot reach `{}`", display_url(url));
-    ConnectorError::new(
-        hermod_connectors_kit::connection::proxy::connect_error_kind(&error),
-        message,
-    )
-    .denied()
-    .with_request_failure(failure_of_transport(&error))
-    .with_source(request_source(error))
+    no_response_error(format!("cannot reach `{}`", display_url(url)), error)
 }
 
 /// Sends page requests.

@@ -1,4 +1,4 @@
-use hermod_sdk::{SourceEntry, validate};
+use hermod_sdk::{PushRejectionKind, SourceEntry, validate};
 
 use super::*;
 

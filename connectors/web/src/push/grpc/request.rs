@@ -9,7 +9,7 @@ use bytes::Bytes;
 use hermod_sdk::{PushRejection, PushRejectionKind};
 use prost::Message as _;
 
-use super::malformed;
+use crate::push::malformed;
 use crate::push::verified::VerifiedBody;
 
 /// Maximum number of entries in `metadata`. Each takes far more memory than its encoding (I9).

@@ -1,6 +1,7 @@
 use bson::rawdoc;
 use hermod_sdk::{
-    BatchToken, Column, ColumnKind, Message, Operation, Payload, RowMetadata, RowSchema, SinkRecord,
+    BatchToken, Column, ColumnKind, Message, Operation, Payload, RecordOutcome, RowMetadata,
+    RowSchema, SinkRecord,
 };
 use serde_json::{Value, json};
 

@@ -7,9 +7,9 @@ use tokio::time::sleep;
 
 use super::{BinlogTask, BinlogTaskState};
 use crate::{
-    client::MysqlSession,
+    client::{MysqlSession, quote_identifier},
     source::{
-        catalog::{self, MysqlCatalogTable, TableName, qualified_name, quote_identifier},
+        catalog::{self, MysqlCatalogTable, TableName, qualified_name},
         codec::{change::table_event_message, table_map::row_schema},
         output::BinlogOutput,
         position::{

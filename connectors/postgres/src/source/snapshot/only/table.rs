@@ -58,8 +58,7 @@ impl LockedTable {
              AND bool_and(c.relfilenode IS NOT DISTINCT FROM coalesce(pg_relation_filenode(tree.id), 0))",
             literal(&names.qualified_name)
         );
-        let sizes = session.connection().query(&lock).await?;
-        let pages = sizes.into_iter().flatten().flatten().next();
+        let pages = session.connection().query_value(&lock).await?;
         let pages = pages
             .and_then(|it| it.parse().ok())
             .ok_or_else(table_changed)?;
