@@ -38,6 +38,20 @@ pub(crate) fn to_db_bound(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
+/// Returns the exclusive upper bound of all strings that start with `prefix`, or `None` if there is
+/// none.
+pub(crate) fn prefix_upper_bound(prefix: &str) -> Option<String> {
+    let mut bound = prefix.to_owned();
+    while let Some(last) = bound.pop() {
+        // Strings are ordered by their UTF-8 bytes, which is code point order.
+        if let Some(next) = (last..=char::MAX).nth(1) {
+            bound.push(next);
+            return Some(bound);
+        }
+    }
+    None
+}
+
 /// A row contains a value that this version never writes.
 #[derive(Debug, thiserror::Error)]
 #[error("column `{column}` contains a value that is not valid in this store format")]

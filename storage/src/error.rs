@@ -48,6 +48,11 @@ impl StoreError {
         }
     }
 
+    /// Creates the error for a call to a closed store.
+    pub(crate) fn closed() -> Self {
+        Self::new(StoreErrorKind::Stopped, "the store is closed")
+    }
+
     /// Sets the underlying cause.
     #[must_use]
     pub fn with_source(mut self, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {

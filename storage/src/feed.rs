@@ -31,19 +31,19 @@ pub enum StoreEvent {
 }
 
 /// The publishing side of a store's change notifications. Clones share the same feed.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct StoreChangeFeed {
     shared: Arc<ChangeFeedState>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct ChangeFeedState {
     ring: Mutex<ChangeFeedRing>,
     /// Sequence number of the next event.
     next: watch::Sender<u64>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct ChangeFeedRing {
     events: VecDeque<StoreEvent>,
     /// Sequence number of the oldest event.
@@ -58,23 +58,10 @@ pub struct StoreWatch {
     position: u64,
 }
 
-impl Default for StoreChangeFeed {
-    fn default() -> Self {
-        Self::new()
-    }
-}
-
 impl StoreChangeFeed {
     /// Creates a feed without watchers.
     pub fn new() -> Self {
-        let ring = Mutex::new(ChangeFeedRing {
-            events: VecDeque::new(),
-            first: 0,
-        });
-        let next = watch::Sender::new(0);
-        Self {
-            shared: Arc::new(ChangeFeedState { ring, next }),
-        }
+        Self::default()
     }
 
     /// Publishes events to all watchers.

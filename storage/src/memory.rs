@@ -38,10 +38,7 @@ impl MemoryStore {
     fn state_if_open(&self) -> Result<MutexGuard<'_, MetadataState>, StoreError> {
         let state = self.state();
         if self.closed.load(Ordering::Acquire) {
-            return Err(StoreError::new(
-                StoreErrorKind::Stopped,
-                "the store is closed",
-            ));
+            return Err(StoreError::closed());
         }
         Ok(state)
     }

@@ -18,10 +18,7 @@ use async_trait::async_trait;
 use bson::{Document, doc};
 use bytestring::ByteString;
 use mongodb::Database;
-use tokio_util::{
-    sync::{CancellationToken, DropGuard},
-    task::TaskTracker,
-};
+use tokio_util::{sync::DropGuard, task::TaskTracker};
 
 use self::session::{MongodbSession, MongodbStoreError};
 use crate::{
@@ -45,7 +42,6 @@ struct MongodbStoreState {
     database: Database,
     shared: Arc<SharedDatabaseState>,
     cache: DatabaseObjectCache,
-    closing: CancellationToken,
 }
 
 /// A metadata store in a MongoDB replica set or sharded cluster.
@@ -75,23 +71,22 @@ impl MongodbStore {
             meta.head,
         ));
         shared.set_clock(meta.clock_ms);
-        let (tasks, closing) = (TaskTracker::new(), CancellationToken::new());
+        let tasks = TaskTracker::new();
         let state = Arc::new(MongodbStoreState {
             database: opened.database,
             shared,
             cache: DatabaseObjectCache::new(objects, meta.head.next_change),
-            closing: closing.clone(),
         });
-        let (queue, jobs) = DatabaseWriteQueue::new(ENQUEUE_TIMEOUT, closing.clone());
+        let (queue, jobs) = DatabaseWriteQueue::new(ENQUEUE_TIMEOUT, state.shared.clone());
         tasks.spawn(writer::MongodbWriter::new(state.clone(), session).run(jobs));
         tasks.spawn(follow::run(state.clone()));
         Ok(Self {
             id: opened.id,
             created: opened.created,
+            _cancel_on_drop: state.shared.closing.clone().drop_guard(),
             state,
             queue,
             tasks,
-            _cancel_on_drop: closing.drop_guard(),
         })
     }
 
@@ -142,16 +137,6 @@ impl MongodbStore {
         self.state.shared.failed().await
     }
 
-    fn ensure_open(&self) -> Result<(), StoreError> {
-        if self.state.closing.is_cancelled() {
-            return Err(StoreError::new(
-                StoreErrorKind::Stopped,
-                "the store is closed",
-            ));
-        }
-        self.state.shared.check_running()
-    }
-
     /// Runs a query and decodes its documents.
     async fn find<T>(
         &self,
@@ -159,8 +144,8 @@ impl MongodbStore {
         consistency: ReadConsistency,
         decode: fn(&Document) -> Result<T, MongodbStoreError>,
     ) -> Result<Vec<T>, StoreError> {
-        self.ensure_open()?;
-        let is_unreachable = self.state.shared.health(false).age > UNREACHABLE_AFTER;
+        self.state.shared.ensure_open()?;
+        let is_unreachable = self.state.shared.health().age > UNREACHABLE_AFTER;
         let limit = if is_unreachable && consistency != ReadConsistency::Latest {
             FAIL_FAST_TIMEOUT
         } else {
@@ -184,14 +169,7 @@ impl Store for MongodbStore {
         &self,
         operations: Vec<StoreOperation>,
     ) -> Result<Vec<OperationOutcome>, StoreError> {
-        self.ensure_open()?;
-        match self.queue.submit(operations).await {
-            // The store may have been closed or stopped in the meantime.
-            Err(error) if error.kind() == StoreErrorKind::Stopped => {
-                Err(self.ensure_open().err().unwrap_or(error))
-            }
-            responses => responses,
-        }
+        self.queue.submit(operations).await
     }
 
     async fn get(
@@ -200,7 +178,7 @@ impl Store for MongodbStore {
         consistency: ReadConsistency,
     ) -> Result<Option<StoreObject>, StoreError> {
         if consistency == ReadConsistency::Local {
-            self.ensure_open()?;
+            self.state.shared.ensure_open()?;
             return Ok(self.state.cache.get(key));
         }
         let query = read::objects_query([key]);
@@ -217,7 +195,7 @@ impl Store for MongodbStore {
         consistency: ReadConsistency,
     ) -> Result<Vec<StoreObject>, StoreError> {
         if consistency == ReadConsistency::Local || range.limit == 0 {
-            self.ensure_open()?;
+            self.state.shared.ensure_open()?;
             return Ok(self.state.cache.list(range));
         }
         let objects = self
@@ -264,7 +242,7 @@ impl Store for MongodbStore {
     ) -> Result<Vec<AuditEntry>, StoreError> {
         // To MongoDB, a limit of 0 means no limit.
         if query.limit == 0 {
-            return self.ensure_open().map(|()| Vec::new());
+            return self.state.shared.ensure_open().map(|()| Vec::new());
         }
         self.find(
             read::audit_query(query),
@@ -275,7 +253,7 @@ impl Store for MongodbStore {
     }
 
     async fn copy(&self) -> Result<MetadataState, StoreError> {
-        self.ensure_open()?;
+        self.state.shared.ensure_open()?;
         let mut session = MongodbSession::start(&self.state.database).await?;
         Ok(session::within(6 * READ_TIMEOUT, read::full_state(&mut session)).await?)
     }
@@ -289,11 +267,11 @@ impl Store for MongodbStore {
     }
 
     fn health(&self) -> StoreHealth {
-        self.state.shared.health(self.state.closing.is_cancelled())
+        self.state.shared.health()
     }
 
     async fn close(&self) {
-        self.state.closing.cancel();
+        self.state.shared.closing.cancel();
         self.tasks.close();
         self.tasks.wait().await;
     }

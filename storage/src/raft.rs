@@ -150,9 +150,7 @@ impl RaftStore {
             identity,
             log,
             machine,
-        } = disk.await.map_err(|error| RaftError::Core {
-            reason: error.to_string(),
-        })??;
+        } = disk.await.map_err(RaftError::core)??;
         let record = identity.record();
         let id = record.node;
         let cluster = Arc::new(AtomicU64::new(record.cluster));
@@ -171,9 +169,7 @@ impl RaftStore {
         };
         let config = Arc::new(openraft_config());
         let raft = openraft::Raft::new(id, config, network.clone(), log.clone(), machine.clone());
-        let raft = raft.await.map_err(|error| RaftError::Core {
-            reason: error.to_string(),
-        })?;
+        let raft = raft.await.map_err(RaftError::core)?;
         network.metrics.get_or_init(|| raft.metrics());
 
         let (queue, jobs) = ProposalQueue::new();
@@ -223,9 +219,7 @@ impl RaftStore {
             let members = state.membership_state.effective();
             members.membership().nodes().count()
         });
-        members.await.map_err(|fatal| RaftError::Core {
-            reason: fatal.to_string(),
-        })
+        members.await.map_err(RaftError::core)
     }
 
     /// Waits until the node has joined its group and knows the leader.
@@ -314,10 +308,7 @@ impl RaftDiskState {
     fn open(options: RaftOptions) -> impl FnOnce() -> Result<Self, RaftError> {
         move || {
             let dir = &options.dir;
-            std::fs::create_dir_all(dir).map_err(|source| RaftError::Io {
-                path: dir.clone(),
-                source,
-            })?;
+            std::fs::create_dir_all(dir).map_err(error::io_at(dir))?;
             // Opened first because it locks the directory.
             let log = kept_copy::open_log(dir)?;
             // A member with an address may have peers. A single-node cluster elects itself

@@ -244,6 +244,33 @@ impl MetadataRegistry {
         object.as_ref().map(RegistryEntity::read).transpose()
     }
 
+    /// Returns an object's document with a linearizable read.
+    async fn latest_document<T: DeserializeOwned>(
+        &self,
+        key: &ObjectKey,
+    ) -> Result<Option<T>, RegistryError> {
+        let object = self.store.get(key, ReadConsistency::Latest).await?;
+        object.as_ref().map(decode).transpose()
+    }
+
+    /// Returns the IDs of the objects of a kind whose documents match, with a linearizable read.
+    async fn matching_ids(
+        &self,
+        kind: ObjectKind,
+        matches: impl Fn(&Map<String, Value>) -> bool + Send,
+    ) -> Result<Vec<String>, RegistryError> {
+        let objects = self
+            .list_by_prefix(kind, "", ReadConsistency::Latest)
+            .await?;
+        let mut ids = Vec::new();
+        for object in objects {
+            if matches(&RegistryEntity::read(&object)?.document) {
+                ids.push(object.key.id.to_string());
+            }
+        }
+        Ok(ids)
+    }
+
     /// Returns all objects of a kind from the local replica, ordered by ID.
     pub async fn all(&self, kind: ObjectKind) -> Result<Vec<StoreObject>, RegistryError> {
         self.list_by_prefix(kind, "", ReadConsistency::Local).await
@@ -348,6 +375,26 @@ pub(crate) fn decode<T: DeserializeOwned>(object: &StoreObject) -> Result<T, Reg
         // A `serde_json` error message may quote the document (I10).
         line: source.line(),
         column: source.column(),
+    })
+}
+
+fn decode_versioned<T: DeserializeOwned>(
+    object: &StoreObject,
+) -> Result<(Revision, T), RegistryError> {
+    Ok((object.version, decode(object)?))
+}
+
+fn with_document<T: DeserializeOwned>(
+    object: StoreObject,
+) -> Result<(StoreObject, T), RegistryError> {
+    let document = decode(&object)?;
+    Ok((object, document))
+}
+
+/// Returns the precondition that an object is still as it was read.
+fn unchanged(object: Option<&StoreObject>) -> ObjectPrecondition {
+    object.map_or(ObjectPrecondition::Absent, |object| {
+        ObjectPrecondition::Version(object.version)
     })
 }
 

@@ -32,8 +32,8 @@ use self::{
 };
 use crate::{
     AuditEntry, AuditQuery, Lease, MetadataState, ObjectKey, ObjectRange, OperationOutcome,
-    ReadConsistency, Revision, Store, StoreChangeFeed, StoreError, StoreErrorKind, StoreHealth,
-    StoreObject, StoreOperation, StoreRole, StoreWatch,
+    ReadConsistency, Store, StoreChangeFeed, StoreError, StoreErrorKind, StoreHealth, StoreObject,
+    StoreOperation, StoreRole, StoreWatch,
     channel::{RpcChannel, RpcError, RpcRequest, RpcTopic},
     limits::PAGE_MAX,
     memory::{check_submission, wall_ms},
@@ -135,8 +135,7 @@ impl RemoteStore {
 
     fn ensure_open(&self) -> Result<(), StoreError> {
         if self.closing.is_cancelled() {
-            let message = "the store is closed";
-            return Err(StoreError::new(StoreErrorKind::Stopped, message));
+            return Err(StoreError::closed());
         }
         Ok(())
     }
@@ -398,12 +397,5 @@ impl Store for RemoteStore {
         drop(writes_finished);
         self.tasks.close();
         self.tasks.wait().await;
-    }
-}
-
-impl RemoteStoreCache {
-    /// Returns the highest revision that the server has reported.
-    fn revision(&self) -> Revision {
-        self.status.revision
     }
 }

@@ -30,10 +30,7 @@ use bytestring::ByteString;
 use futures_util::future::BoxFuture;
 use sqlx::AnyPool;
 use tokio::time::timeout;
-use tokio_util::{
-    sync::{CancellationToken, DropGuard},
-    task::TaskTracker,
-};
+use tokio_util::{sync::DropGuard, task::TaskTracker};
 
 pub use self::{
     connection_string::{ConnectionStringError, SqlStoreDialect, mask_connection_string},
@@ -66,7 +63,6 @@ pub struct SqlStore {
     readers: AnyPool,
     queue: DatabaseWriteQueue,
     tasks: TaskTracker,
-    closing: CancellationToken,
     /// Cancels the background tasks if the store is dropped without being closed.
     _cancel_on_drop: DropGuard,
 }
@@ -94,8 +90,8 @@ impl SqlStore {
             let (objects, next_change) =
                 cache::read_all_objects(&mut opened.connection, dialect).await?;
             let cache = Arc::new(DatabaseObjectCache::new(objects, next_change));
-            let (tasks, closing) = (TaskTracker::new(), CancellationToken::new());
-            let (queue, jobs) = DatabaseWriteQueue::new(ENQUEUE_TIMEOUT, closing.clone());
+            let tasks = TaskTracker::new();
+            let (queue, jobs) = DatabaseWriteQueue::new(ENQUEUE_TIMEOUT, shared.clone());
             let readers = opened.options.read_pool()?;
             let writer = SqlStoreWriter::new(
                 opened.options,
@@ -110,20 +106,18 @@ impl SqlStore {
                 dialect,
                 shared: shared.clone(),
                 cache: cache.clone(),
-                closing: closing.clone(),
             };
             tasks.spawn(poller.run());
             Ok(Self {
                 id: opened.id,
                 created: opened.created,
                 dialect,
+                _cancel_on_drop: shared.closing.clone().drop_guard(),
                 shared,
                 cache,
                 readers,
                 queue,
                 tasks,
-                _cancel_on_drop: closing.clone().drop_guard(),
-                closing,
             })
         })
     }
@@ -172,27 +166,10 @@ impl SqlStore {
         self.shared.failed().await
     }
 
-    fn ensure_open(&self) -> Result<(), StoreError> {
-        if self.closing.is_cancelled() {
-            let message = "the store is closed";
-            return Err(StoreError::new(StoreErrorKind::Stopped, message));
-        }
-        self.shared.check_running()
-    }
-
     async fn read<T>(&self, query: impl Future<Output = sqlx::Result<T>>) -> Result<T, StoreError> {
-        self.ensure_open()?;
-        let error = match query.await {
-            Ok(value) => {
-                self.shared.record_response();
-                return Ok(value);
-            }
-            Err(error) => error::to_store_error(error),
-        };
-        if error.kind() == StoreErrorKind::Stopped && !self.closing.is_cancelled() {
-            self.shared.stop(&error);
-        }
-        Err(error)
+        self.shared.ensure_open()?;
+        let result = query.await.map_err(error::to_store_error);
+        self.shared.finish_read(result)
     }
 
     /// Runs a read that a request is waiting on, failing fast if the database is unreachable.
@@ -201,7 +178,7 @@ impl SqlStore {
         consistency: ReadConsistency,
         query: impl Future<Output = sqlx::Result<T>>,
     ) -> Result<T, StoreError> {
-        let is_unreachable = self.shared.health(false).age > UNREACHABLE_AFTER;
+        let is_unreachable = self.shared.health().age > UNREACHABLE_AFTER;
         if consistency == ReadConsistency::Latest || !is_unreachable {
             return self.read(query).await;
         }
@@ -224,14 +201,7 @@ impl Store for SqlStore {
         &self,
         operations: Vec<StoreOperation>,
     ) -> Result<Vec<OperationOutcome>, StoreError> {
-        self.ensure_open()?;
-        match self.queue.submit(operations).await {
-            // The store may have been closed or stopped in the meantime.
-            Err(error) if error.kind() == StoreErrorKind::Stopped => {
-                Err(self.ensure_open().err().unwrap_or(error))
-            }
-            responses => responses,
-        }
+        self.queue.submit(operations).await
     }
 
     async fn get(
@@ -240,7 +210,7 @@ impl Store for SqlStore {
         consistency: ReadConsistency,
     ) -> Result<Option<StoreObject>, StoreError> {
         if consistency == ReadConsistency::Local {
-            self.ensure_open()?;
+            self.shared.ensure_open()?;
             return Ok(self.cache.get(key));
         }
         self.read(read::object(self.read_pool(), key)).await
@@ -252,7 +222,7 @@ impl Store for SqlStore {
         consistency: ReadConsistency,
     ) -> Result<Vec<StoreObject>, StoreError> {
         if consistency == ReadConsistency::Local {
-            self.ensure_open()?;
+            self.shared.ensure_open()?;
             return Ok(self.cache.list(range));
         }
         self.read(read::objects(self.read_pool(), range)).await
@@ -304,11 +274,11 @@ impl Store for SqlStore {
     }
 
     fn health(&self) -> StoreHealth {
-        self.shared.health(self.closing.is_cancelled())
+        self.shared.health()
     }
 
     async fn close(&self) {
-        self.closing.cancel();
+        self.shared.closing.cancel();
         self.tasks.close();
         self.tasks.wait().await;
         self.readers.close().await;

@@ -28,7 +28,7 @@ use std::{
 use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use sqlx::{SqlitePool, sqlite::SqliteConnectOptions};
-use tokio_util::{sync::CancellationToken, sync::DropGuard, task::TaskTracker};
+use tokio_util::{sync::DropGuard, task::TaskTracker};
 
 pub use self::open::SqliteOpenError;
 use self::{file::SqliteFileLocation, follow::SqliteChangePoller, writer::SqliteStoreWriter};
@@ -102,7 +102,6 @@ pub struct SqliteStore {
     queue: DatabaseWriteQueue,
     file: SqliteFileLocation,
     tasks: TaskTracker,
-    closing: CancellationToken,
     /// Cancels the background tasks if the store is dropped without being closed.
     _cancel_on_drop: DropGuard,
 }
@@ -118,28 +117,26 @@ impl SqliteStore {
             let name = options.path.display().to_string();
             let shared = Arc::new(SharedDatabaseState::new(name, opened.head));
             let tasks = TaskTracker::new();
-            let closing = CancellationToken::new();
-            let (queue, jobs) = DatabaseWriteQueue::new(options.busy_timeout, closing.clone());
-            let writer = SqliteStoreWriter::new(
-                opened.connection,
+            let (queue, jobs) = DatabaseWriteQueue::new(options.busy_timeout, shared.clone());
+            let writer = SqliteStoreWriter {
+                connection: opened.connection,
                 jobs,
-                shared.clone(),
-                opened.file.clone(),
-                options.busy_timeout,
-            );
+                shared: shared.clone(),
+                file: opened.file.clone(),
+                busy_timeout: options.busy_timeout,
+            };
             tasks.spawn(writer.run());
-            let poller = SqliteChangePoller::new(opened.poller, shared.clone(), closing.clone());
+            let poller = SqliteChangePoller::new(opened.poller, shared.clone());
             tasks.spawn(poller.run());
             Ok(Self {
                 id: opened.id,
                 created: opened.created,
+                _cancel_on_drop: shared.closing.clone().drop_guard(),
                 shared,
                 readers: opened.readers,
                 queue,
                 file: opened.file,
                 tasks,
-                _cancel_on_drop: closing.clone().drop_guard(),
-                closing,
             })
         })
     }
@@ -192,28 +189,12 @@ impl SqliteStore {
         self.shared.failed().await
     }
 
-    fn ensure_open(&self) -> Result<(), StoreError> {
-        if self.closing.is_cancelled() {
-            let message = "the store is closed";
-            return Err(StoreError::new(StoreErrorKind::Stopped, message));
-        }
-        self.shared.check_running()
-    }
-
-    fn finish_read<T>(&self, result: sqlx::Result<T>) -> Result<T, StoreError> {
-        match result {
-            Ok(value) => {
-                self.shared.record_response();
-                Ok(value)
-            }
-            Err(error) => {
-                let error = error::to_store_error(error, "read");
-                if error.kind() == StoreErrorKind::Stopped && !self.closing.is_cancelled() {
-                    self.shared.stop(&error);
-                }
-                Err(error)
-            }
-        }
+    async fn read<T>(&self, query: impl Future<Output = sqlx::Result<T>>) -> Result<T, StoreError> {
+        self.shared.ensure_open()?;
+        let result = query
+            .await
+            .map_err(|error| error::to_store_error(error, "read"));
+        self.shared.finish_read(result)
     }
 }
 
@@ -223,14 +204,7 @@ impl Store for SqliteStore {
         &self,
         operations: Vec<StoreOperation>,
     ) -> Result<Vec<OperationOutcome>, StoreError> {
-        self.ensure_open()?;
-        match self.queue.submit(operations).await {
-            // The store may have been closed or stopped in the meantime.
-            Err(error) if error.kind() == StoreErrorKind::Stopped => {
-                Err(self.ensure_open().err().unwrap_or(error))
-            }
-            responses => responses,
-        }
+        self.queue.submit(operations).await
     }
 
     // Every read sees all earlier commits by any process, so both read consistency levels are the
@@ -241,8 +215,7 @@ impl Store for SqliteStore {
         key: &ObjectKey,
         _: ReadConsistency,
     ) -> Result<Option<StoreObject>, StoreError> {
-        self.ensure_open()?;
-        self.finish_read(read::object(&self.readers, key).await)
+        self.read(read::object(&self.readers, key)).await
     }
 
     async fn list(
@@ -250,18 +223,15 @@ impl Store for SqliteStore {
         range: &ObjectRange,
         _: ReadConsistency,
     ) -> Result<Vec<StoreObject>, StoreError> {
-        self.ensure_open()?;
-        self.finish_read(read::objects(&self.readers, range).await)
+        self.read(read::objects(&self.readers, range)).await
     }
 
     async fn lease(&self, name: &str, _: ReadConsistency) -> Result<Option<Lease>, StoreError> {
-        self.ensure_open()?;
-        self.finish_read(read::lease(&self.readers, name).await)
+        self.read(read::lease(&self.readers, name)).await
     }
 
     async fn leases(&self, _: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
-        self.ensure_open()?;
-        self.finish_read(read::leases(&self.readers).await)
+        self.read(read::leases(&self.readers)).await
     }
 
     async fn entries(
@@ -269,13 +239,11 @@ impl Store for SqliteStore {
         query: &AuditQuery,
         _: ReadConsistency,
     ) -> Result<Vec<AuditEntry>, StoreError> {
-        self.ensure_open()?;
-        self.finish_read(read::entries(&self.readers, query).await)
+        self.read(read::entries(&self.readers, query)).await
     }
 
     async fn copy(&self) -> Result<MetadataState, StoreError> {
-        self.ensure_open()?;
-        self.finish_read(read::full_state(&self.readers).await)
+        self.read(read::full_state(&self.readers)).await
     }
 
     fn watch(&self) -> StoreWatch {
@@ -287,11 +255,11 @@ impl Store for SqliteStore {
     }
 
     fn health(&self) -> StoreHealth {
-        self.shared.health(self.closing.is_cancelled())
+        self.shared.health()
     }
 
     async fn close(&self) {
-        self.closing.cancel();
+        self.shared.closing.cancel();
         self.tasks.close();
         self.tasks.wait().await;
         self.readers.close().await;

@@ -8,7 +8,7 @@ use std::{
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
-use super::RETRY_AFTER;
+use super::{RETRY_AFTER, SharedDatabaseState};
 use crate::{
     OperationOutcome, StoreError, StoreErrorKind, StoreOperation, memory::check_submission,
 };
@@ -66,6 +66,7 @@ pub(crate) struct DatabaseWriteQueue {
     jobs: mpsc::Sender<DatabaseWriteJob>,
     capacity: Arc<Semaphore>,
     enqueue_timeout: Duration,
+    shared: Arc<SharedDatabaseState>,
 }
 
 /// The receiving half of the write queue.
@@ -79,13 +80,15 @@ impl DatabaseWriteQueue {
     /// Creates a queue in which calls wait for capacity up to the given timeout.
     pub(crate) fn new(
         enqueue_timeout: Duration,
-        closing: CancellationToken,
+        shared: Arc<SharedDatabaseState>,
     ) -> (Self, DatabaseWriteReceiver) {
         let (sender, jobs) = mpsc::channel(QUEUED_JOBS_MAX);
+        let closing = shared.closing.clone();
         let queue = Self {
             jobs: sender,
             capacity: Arc::new(Semaphore::new(QUEUED_BYTES_MAX)),
             enqueue_timeout,
+            shared,
         };
         (queue, DatabaseWriteReceiver { jobs, closing })
     }
@@ -94,6 +97,7 @@ impl DatabaseWriteQueue {
         &self,
         operations: Vec<StoreOperation>,
     ) -> Result<Vec<OperationOutcome>, StoreError> {
+        self.shared.ensure_open()?;
         check_submission(&operations)?;
         let bytes: usize = operations
             .iter()
@@ -121,13 +125,19 @@ impl DatabaseWriteQueue {
             Ok(()) => {}
             Err(mpsc::error::SendTimeoutError::Timeout(_)) => return Err(queue_full()),
             Err(mpsc::error::SendTimeoutError::Closed(_)) => {
+                // The store may have been closed or stopped in the meantime.
+                self.shared.ensure_open()?;
                 let message = "the store's writer has stopped";
                 return Err(StoreError::new(StoreErrorKind::Stopped, message));
             }
         }
-        response.await.unwrap_or_else(|_| {
+        let outcomes = response.await.unwrap_or_else(|_| {
             let message = "the store's writer stopped before it responded";
             Err(StoreError::new(StoreErrorKind::Unknown, message))
+        });
+        outcomes.map_err(|error| match error.kind() {
+            StoreErrorKind::Stopped => self.shared.ensure_open().err().unwrap_or(error),
+            _ => error,
         })
     }
 }

@@ -6,20 +6,51 @@ use std::{
 };
 
 use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
 
 use crate::{
-    StoreChangeFeed, StoreError, StoreErrorKind, StoreEvent, StoreHealth, StoreRole,
+    Revision, StoreChangeFeed, StoreError, StoreErrorKind, StoreEvent, StoreHealth, StoreRole,
     memory::wall_ms, state::rows::StoreCounters, steady_clock::SteadyClock,
 };
 
 /// The store's latest counters.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DatabaseHead {
     pub(crate) counters: StoreCounters,
     pub(crate) entries: u64,
     pub(crate) leases: u64,
     /// Sequence number of the next change.
     pub(crate) next_change: u64,
+}
+
+impl DatabaseHead {
+    /// Builds the head from the stored number in each column.
+    pub(crate) fn decode<E>(number: impl Fn(&'static str) -> Result<u64, E>) -> Result<Self, E> {
+        Ok(Self {
+            counters: StoreCounters {
+                now_ms: number("now_ms")?,
+                revision: Revision(number("revision")?),
+                next_entry: number("next_entry")?,
+                bytes: number("bytes")?,
+            },
+            entries: number("entries")?,
+            leases: number("leases")?,
+            next_change: number("next_change")?,
+        })
+    }
+
+    /// Returns the columns to store, with their numbers.
+    pub(crate) fn columns(self) -> [(&'static str, u64); 7] {
+        [
+            ("revision", self.counters.revision.0),
+            ("now_ms", self.counters.now_ms),
+            ("next_entry", self.counters.next_entry),
+            ("bytes", self.counters.bytes),
+            ("entries", self.entries),
+            ("leases", self.leases),
+            ("next_change", self.next_change),
+        ]
+    }
 }
 
 #[derive(Debug)]
@@ -30,6 +61,8 @@ pub(crate) struct SharedDatabaseState {
     cached: Mutex<CachedDatabaseStatus>,
     /// The reason the store stopped, if it has.
     stopped: watch::Sender<Option<String>>,
+    /// Canceled when the store is closed or dropped.
+    pub(crate) closing: CancellationToken,
 }
 
 #[derive(Debug)]
@@ -58,6 +91,7 @@ impl SharedDatabaseState {
             feed: StoreChangeFeed::new(),
             cached: Mutex::new(cached),
             stopped: watch::Sender::new(None),
+            closing: CancellationToken::new(),
         }
     }
 
@@ -152,6 +186,36 @@ impl SharedDatabaseState {
         }
     }
 
+    pub(crate) fn ensure_open(&self) -> Result<(), StoreError> {
+        if self.closing.is_cancelled() {
+            return Err(StoreError::closed());
+        }
+        self.check_running()
+    }
+
+    /// Records the result of a read, and passes it on.
+    pub(crate) fn finish_read<T>(&self, result: Result<T, StoreError>) -> Result<T, StoreError> {
+        match &result {
+            Ok(_) => self.record_response(),
+            Err(error)
+                if error.kind() == StoreErrorKind::Stopped && !self.closing.is_cancelled() =>
+            {
+                self.stop(error);
+            }
+            Err(_) => {}
+        }
+        result
+    }
+
+    /// Stops the store after a fatal write error, and marks it as blocked after any other.
+    pub(crate) fn record_write_failure(&self, error: &StoreError) {
+        if error.kind() == StoreErrorKind::Stopped {
+            self.stop(error);
+        } else {
+            self.set_blocked(Some(error.to_string()));
+        }
+    }
+
     pub(crate) async fn failed(&self) -> StoreError {
         let mut stopped = self.stopped.subscribe();
         let reason = stopped
@@ -171,7 +235,8 @@ impl SharedDatabaseState {
         cached.head.counters.now_ms.max(clock_ms)
     }
 
-    pub(crate) fn health(&self, closed: bool) -> StoreHealth {
+    pub(crate) fn health(&self) -> StoreHealth {
+        let closed = self.closing.is_cancelled();
         let stopped = self.stopped.borrow().clone();
         let cached = self.cached();
         let closed = closed.then(|| "the store is closed".to_owned());

@@ -7,8 +7,12 @@ use bytestring::ByteString;
 
 use super::DatabaseHead;
 use crate::{
-    AuditEntry, Lease, ObjectKey, Revision, StoreEvent, StoreObject, StoreOperation,
-    state::rows::{StoreCounters, StoreRows, StoredObjectMetadata},
+    AuditEntry, Lease, ObjectKey, OperationOutcome, Revision, StoreEvent, StoreObject,
+    StoreOperation,
+    state::{
+        self,
+        rows::{StoreCounters, StoreRows, StoredObjectMetadata},
+    },
 };
 
 /// Returns the objects and leases that operations read or write.
@@ -48,7 +52,7 @@ pub(crate) struct ChangeRow {
     pub(crate) name: ByteString,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct DatabaseWorkingSet {
     pub(crate) head: DatabaseHead,
     /// The fetched objects. `None` means that the object does not exist.
@@ -71,20 +75,26 @@ impl DatabaseWorkingSet {
     pub(crate) fn new(head: DatabaseHead) -> Self {
         Self {
             head,
-            objects: HashMap::new(),
-            leases: HashMap::new(),
-            pending_trim: (0, 0),
-            dirty_objects: BTreeMap::new(),
-            dirty_leases: BTreeMap::new(),
-            entries: Vec::new(),
-            changes: Vec::new(),
-            flushed: Vec::new(),
-            changed: false,
+            ..Self::default()
         }
     }
 
+    /// Applies an operation whose rows have been fetched, and appends its events to `changes`.
+    pub(crate) fn apply(
+        &mut self,
+        now_ms: u64,
+        operation: &StoreOperation,
+        changes: &mut Vec<(u64, StoreEvent)>,
+    ) -> OperationOutcome {
+        let sequence = self.head.next_change;
+        let (outcome, events) = state::apply(self, now_ms, operation);
+        self.record_events(&events);
+        changes.extend((sequence..).zip(events));
+        outcome
+    }
+
     /// Adds events to the change feed.
-    pub(crate) fn record_events(&mut self, events: &[StoreEvent]) {
+    fn record_events(&mut self, events: &[StoreEvent]) {
         for event in events {
             let (revision, kind, name) = match event {
                 StoreEvent::Object { revision, key } => {

@@ -8,7 +8,6 @@ use crate::{
     AuditEntry, AuditEntryDraft, Lease, LeaseOwner, ObjectKey, ObjectKind, Revision, StoreEvent,
     StoreObject,
     database::{DatabaseHead, to_db_integer},
-    state::rows::StoreCounters,
 };
 
 pub(super) const META: &str = "hermod_meta";
@@ -57,17 +56,7 @@ pub(super) struct StoreMeta {
 }
 
 pub(super) fn encode_head(head: DatabaseHead) -> Document {
-    let counters = head.counters;
-    let fields = [
-        ("revision", counters.revision.0),
-        ("now_ms", counters.now_ms),
-        ("next_entry", counters.next_entry),
-        ("bytes", counters.bytes),
-        ("entries", head.entries),
-        ("leases", head.leases),
-        ("next_change", head.next_change),
-    ];
-    fields
+    head.columns()
         .into_iter()
         .map(|(name, value)| (name.to_owned(), to_db_integer(value).into()))
         .collect()
@@ -79,19 +68,8 @@ pub(super) fn decode_meta(document: Option<&Document>) -> Decoded<StoreMeta> {
             "the store was deleted from the database after it was opened".to_owned(),
         )
     })?;
-    let head = DatabaseHead {
-        counters: StoreCounters {
-            now_ms: number(document, "now_ms")?,
-            revision: Revision(number(document, "revision")?),
-            next_entry: number(document, "next_entry")?,
-            bytes: number(document, "bytes")?,
-        },
-        entries: number(document, "entries")?,
-        leases: number(document, "leases")?,
-        next_change: number(document, "next_change")?,
-    };
     Ok(StoreMeta {
-        head,
+        head: DatabaseHead::decode(|field| number(document, field))?,
         clock_ms: document
             .get_datetime("clock")?
             .timestamp_millis()

@@ -20,6 +20,7 @@ pub(super) async fn run(state: Arc<MongodbStoreState>) {
             within(POLL_TIMEOUT, poll_once(&state)).await
         };
         match state
+            .shared
             .closing
             .run_until_cancelled(poll)
             .await

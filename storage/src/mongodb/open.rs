@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     SqlOpenError, SqlStoreDialect, StoreError, StoreErrorKind, database::DatabaseHead,
-    mask_connection_string, state::rows::StoreCounters,
+    mask_connection_string,
 };
 
 /// The version of the collections' layout.
@@ -103,14 +103,8 @@ async fn initialize(session: &mut MongodbSession, id: &str) -> Result<(), Mongod
             _ => {}
         }
     }
-    let head = DatabaseHead {
-        counters: StoreCounters::default(),
-        entries: 0,
-        leases: 0,
-        next_change: 0,
-    };
     let mut meta = doc! {"format": FORMAT.cast_signed(), "id": id};
-    meta.extend(encode_head(head));
+    meta.extend(encode_head(DatabaseHead::default()));
     let update = doc! {"q": {"_id": META_ID}, "u": {"$setOnInsert": meta}, "upsert": true};
     session
         .run(doc! {"update": META, "updates": [update], "writeConcern": durable})

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     AuditQuery, MetadataState, ObjectKey, ObjectRange, StoreEvent,
-    database::{DatabaseHead, ObjectCacheUpdate, to_db_bound},
+    database::{DatabaseHead, ObjectCacheUpdate, prefix_upper_bound, to_db_bound},
     limits::PAGE_MAX,
     state::rows::StoreRows as _,
 };
@@ -29,20 +29,10 @@ pub(super) fn leases_query<'a>(names: impl IntoIterator<Item = &'a ByteString>) 
     doc! {"find": LEASES, "filter": {"_id": {"$in": names}}, "sort": {"_id": 1}}
 }
 
-/// Returns the least string above all that start with `prefix`.
-fn upper_bound(mut prefix: String) -> String {
-    while let Some(last) = prefix.pop() {
-        if let Some(next) = (last..=char::MAX).nth(1) {
-            prefix.push(next);
-            break;
-        }
-    }
-    prefix
-}
-
 pub(super) fn range_query(range: &ObjectRange) -> Document {
     let prefix = object_id(range.kind, &range.prefix);
-    let mut bounds = doc! {"$gte": &prefix, "$lt": upper_bound(prefix.clone())};
+    let upper_bound = prefix_upper_bound(&prefix).unwrap_or_default();
+    let mut bounds = doc! {"$gte": &prefix, "$lt": upper_bound};
     if let Some(after) = &range.after {
         bounds.insert("$gt", object_id(range.kind, after));
     }

@@ -16,10 +16,7 @@ use crate::{
         to_db_integer, touched_rows,
     },
     limits::FEED_EVENTS,
-    state::{
-        apply,
-        rows::{StoreCounters, StoredObjectMetadata},
-    },
+    state::rows::{StoreCounters, StoredObjectMetadata},
 };
 
 const INSERT: (&str, &str) = ("insert", "documents");
@@ -73,11 +70,7 @@ pub(super) async fn prepare(
                 rows.pending_trim =
                     trim(session, (*first).min(rows.head.counters.next_entry)).await?;
             }
-            let sequence = rows.head.next_change;
-            let (result, events) = apply(&mut rows, clock_ms, operation);
-            rows.record_events(&events);
-            changes.extend((sequence..).zip(events));
-            job_results.push(result);
+            job_results.push(rows.apply(clock_ms, operation, &mut changes));
         }
         results.push(job_results);
     }

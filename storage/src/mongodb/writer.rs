@@ -72,9 +72,7 @@ impl MongodbWriter {
         let _panic_guard = StopOnPanicGuard(shared.clone());
         while let Some(batch) = jobs.next_batch(Some(PROBE_INTERVAL)).await {
             // While the database is silent, an empty transaction tests whether it takes writes.
-            if !batch.is_empty()
-                || shared.is_blocked()
-                || shared.health(false).age > 2 * PROBE_INTERVAL
+            if !batch.is_empty() || shared.is_blocked() || shared.health().age > 2 * PROBE_INTERVAL
             {
                 self.write_batch(batch).await;
             }
@@ -115,11 +113,7 @@ impl MongodbWriter {
             Err(BatchFailure::Aborted(error)) => (StoreError::from(error), false),
             Err(BatchFailure::InDoubt(error)) => (StoreError::from(error), true),
         };
-        if error.kind() == StoreErrorKind::Stopped {
-            shared.stop(&error);
-        } else {
-            shared.set_blocked(Some(error.to_string()));
-        }
+        shared.record_write_failure(&error);
         let kind = if is_in_doubt {
             StoreErrorKind::Unknown
         } else {

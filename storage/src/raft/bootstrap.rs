@@ -86,9 +86,7 @@ async fn initialize(node: &RaftNode, founders: &[FoundingMember]) -> Result<(), 
     match node.raft.initialize(members).await {
         // Another founding member has already initialized the group with the same list.
         Ok(()) | Err(CoreError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
-        Err(error) => Err(RaftError::Core {
-            reason: error.to_string(),
-        }),
+        Err(error) => Err(RaftError::core(error)),
     }
 }
 

@@ -1,6 +1,10 @@
 //! Errors that prevent a member from starting, or that stop it.
 
-use std::{io, path::PathBuf};
+use std::{
+    fmt::Display,
+    io,
+    path::{Path, PathBuf},
+};
 
 use hermod_wal::{AppendError, LogOpenError, LogReadError};
 
@@ -125,4 +129,27 @@ pub enum RaftError {
     /// The store was closed.
     #[error("the metadata store is closed")]
     Closed,
+}
+
+impl RaftError {
+    pub(crate) fn core(reason: impl Display) -> Self {
+        Self::Core {
+            reason: reason.to_string(),
+        }
+    }
+
+    pub(crate) fn malformed(what: impl Display, reason: impl Display) -> Self {
+        Self::Malformed {
+            what: what.to_string(),
+            reason: reason.to_string(),
+        }
+    }
+}
+
+/// Returns a function that attributes an I/O error to `path`.
+pub(crate) fn io_at(path: &Path) -> impl Fn(io::Error) -> RaftError + Copy {
+    move |source| RaftError::Io {
+        path: path.to_owned(),
+        source,
+    }
 }

@@ -10,7 +10,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{RaftError, codec, state_machine, type_config::RaftPeer};
+use super::{RaftError, codec, error::io_at, state_machine, type_config::RaftPeer};
 
 const FILE: &str = "identity";
 
@@ -98,11 +98,9 @@ impl RaftIdentityFile {
 
     fn write(&self, record: &RaftIdentityRecord) -> Result<(), RaftError> {
         let (path, temp_path) = (self.dir.join(FILE), self.dir.join("identity.unfinished"));
-        let body = codec::encode(record).map_err(|error| malformed(&path, &error))?;
-        let io_error = |source| RaftError::Io {
-            path: path.clone(),
-            source,
-        };
+        let body =
+            codec::encode(record).map_err(|error| RaftError::malformed(path.display(), error))?;
+        let io_error = io_at(&path);
         let mut file = File::create(&temp_path).map_err(io_error)?;
         file.write_all(&crc32fast::hash(&body).to_le_bytes())
             .map_err(io_error)?;
@@ -120,19 +118,12 @@ impl RaftIdentityFile {
 fn parse(path: &Path, bytes: &[u8]) -> Result<RaftIdentityRecord, RaftError> {
     let (checksum, body) = bytes
         .split_at_checked(4)
-        .ok_or_else(|| malformed(path, &"the file is truncated"))?;
+        .ok_or_else(|| RaftError::malformed(path.display(), "the file is truncated"))?;
     if checksum != crc32fast::hash(body).to_le_bytes() {
         // I6: with a wrong ID, the node would be a member that has forgotten its votes.
-        return Err(malformed(path, &"checksum mismatch"));
+        return Err(RaftError::malformed(path.display(), "checksum mismatch"));
     }
-    codec::decode(body).map_err(|error| malformed(path, &error))
-}
-
-fn malformed(path: &Path, reason: &dyn std::fmt::Display) -> RaftError {
-    RaftError::Malformed {
-        what: path.display().to_string(),
-        reason: reason.to_string(),
-    }
+    codec::decode(body).map_err(|error| RaftError::malformed(path.display(), error))
 }
 
 /// Derives the cluster ID from the founding members, regardless of their order.

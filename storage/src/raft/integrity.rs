@@ -6,7 +6,9 @@ use openraft::{raft::AppendEntriesRequest, rt::WatchReceiver as _};
 use tokio::time::{sleep, timeout};
 
 use super::{
-    RaftError, RaftStore, kept_copy,
+    RaftError, RaftStore,
+    error::io_at,
+    kept_copy,
     node::{KnownLeader, RaftNode},
     probe::{self, PROBE_TIMEOUT, ProbeRequest, ProbeResponse},
     type_config::Group,
@@ -105,10 +107,7 @@ async fn give_way(node: &RaftNode, leader: &HistoryClaim) -> Result<bool, RaftEr
     tokio::task::spawn_blocking(move || kept_copy::request(&dir, vote, floor))
         .await
         .unwrap_or_else(|error| Err(error.into()))
-        .map_err(|source| RaftError::Io {
-            path: node.options.dir.clone(),
-            source,
-        })?;
+        .map_err(io_at(&node.options.dir))?;
     Ok(true)
 }
 

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     RaftError, RaftStore, codec,
+    error::io_at,
     log::RaftLogStore,
     state_machine::sync_dir,
     type_config::{RaftLogId, RaftVote},
@@ -71,10 +72,7 @@ pub(super) fn request(dir: &Path, vote: RaftVote, floor: RaftLogId) -> io::Resul
 pub(super) fn open_log(dir: &Path) -> Result<RaftLogStore, RaftError> {
     let log = RaftLogStore::open(&dir.join("log"))?;
     let path = dir.join(MARKER);
-    let io_error = |source| RaftError::Io {
-        path: path.clone(),
-        source,
-    };
+    let io_error = io_at(&path);
     let bytes = match fs::read(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(log),
         bytes => bytes.map_err(io_error)?,

@@ -4,7 +4,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use openraft::rt::WatchReceiver as _;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{
     APPEND_TIMEOUT, RaftStore,
@@ -15,7 +15,7 @@ use super::{
     type_config::{Group, RaftCore, RaftPeer, RaftVote},
 };
 use crate::{
-    channel::RpcTopic,
+    channel::{RpcError, RpcTopic},
     election::{ElectionOptions, Elector, Stance, Strain, SyncTimes, hold_elections},
 };
 
@@ -82,6 +82,17 @@ impl RaftNode {
     pub(super) fn is_disk_hung(&self) -> bool {
         self.log.sync_times().is_hung()
     }
+
+    async fn send_ping<Q: Serialize, A: DeserializeOwned>(
+        &self,
+        to: u64,
+        peer: &RaftPeer,
+        request: &Q,
+    ) -> Result<A, RpcError> {
+        let timeout = PROBE_TIMEOUT + self.strain.allowance();
+        self.request(to, &peer.address, RpcTopic::Ping, request, timeout)
+            .await
+    }
 }
 
 impl Elector for RaftNode {
@@ -118,16 +129,7 @@ impl Elector for RaftNode {
 
     async fn ask(&self, voter: u64, peer: &RaftPeer) -> Option<Stance> {
         let request = LivenessRequest::PreVote;
-        match self
-            .request(
-                voter,
-                &peer.address,
-                RpcTopic::Ping,
-                &request,
-                PROBE_TIMEOUT + self.strain.allowance(),
-            )
-            .await
-        {
+        match self.send_ping(voter, peer, &request).await {
             Err(error) if probe::is_unsupported(&error) => {}
             stance => return stance.ok(),
         }
@@ -161,13 +163,7 @@ impl Elector for RaftNode {
 
         // A leader that can send but not receive must not keep the others from electing a new one.
         if silence > timings.election_min + allowance {
-            let ping = self.request::<_, RaftPingResult>(
-                follower,
-                &peer.address,
-                RpcTopic::Ping,
-                &(),
-                PROBE_TIMEOUT + self.strain.allowance(),
-            );
+            let ping = self.send_ping::<_, RaftPingResult>(follower, &peer, &());
             if ping.await.is_err() {
                 return;
             }
@@ -178,17 +174,7 @@ impl Elector for RaftNode {
             return;
         }
         let request = LivenessRequest::Keepalive(vote);
-        if self
-            .request(
-                follower,
-                &peer.address,
-                RpcTopic::Ping,
-                &request,
-                PROBE_TIMEOUT + self.strain.allowance(),
-            )
-            .await
-            == Ok(true)
-        {
+        if self.send_ping(follower, &peer, &request).await == Ok(true) {
             self.last_seen.record(follower);
         }
     }

@@ -428,10 +428,9 @@ fn read_register<T: DeserializeOwned>(
     name: &'static str,
 ) -> Result<Option<T>, RaftError> {
     match wal.register(name) {
-        Some(value) => codec::decode::<Option<T>>(&value).map_err(|error| RaftError::Malformed {
-            what: name.into(),
-            reason: error.to_string(),
-        }),
+        Some(value) => {
+            codec::decode::<Option<T>>(&value).map_err(|error| RaftError::malformed(name, error))
+        }
         None => Ok(None),
     }
 }
@@ -453,10 +452,7 @@ fn read_log_id(wal: &Log, stream: StreamId, from: Seq) -> Result<Option<RaftLogI
     let Some(record) = records.first() else {
         return Ok(None);
     };
-    let entry: RaftLogEntry =
-        codec::decode(&record.payload).map_err(|error| RaftError::Malformed {
-            what: format!("entry {from}"),
-            reason: error.to_string(),
-        })?;
+    let entry: RaftLogEntry = codec::decode(&record.payload)
+        .map_err(|error| RaftError::malformed(format!("entry {from}"), error))?;
     Ok(Some(entry.log_id))
 }

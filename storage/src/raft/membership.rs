@@ -58,13 +58,9 @@ pub(crate) async fn submit_request(
                 let pending = node.request(id, &address, RpcTopic::Membership, &request, remaining);
                 pending
                     .await
-                    .unwrap_or_else(|error| RaftMembershipResponse::Busy {
-                        reason: error.to_string(),
-                    })
+                    .unwrap_or_else(|error| busy(&error.to_string()))
             }
-            KnownLeader::Unknown => RaftMembershipResponse::Busy {
-                reason: "no leader is known".into(),
-            },
+            KnownLeader::Unknown => busy("no leader is known"),
         };
         let should_retry = matches!(
             response,
@@ -108,11 +104,9 @@ async fn join(
     let metrics = node.metrics();
     let members = metrics.membership_config.membership();
     let cluster = node.cluster();
+    let joined = |voter| RaftMembershipResponse::Joined { cluster, voter };
     if members.voter_ids().any(|voter| voter == id) {
-        return RaftMembershipResponse::Joined {
-            cluster,
-            voter: true,
-        };
+        return joined(true);
     }
     // A node with a wiped disk has a new ID. Its old ID may have voted, and remains a member until
     // it is removed manually.
@@ -133,10 +127,7 @@ async fn join(
     if members.get_node(&id).is_none() {
         let added = timeout_at(deadline, node.raft.add_learner(id, peer, false)).await;
         return match change_response(node, added.map(|added| added.map(drop))) {
-            RaftMembershipResponse::Done => RaftMembershipResponse::Joined {
-                cluster,
-                voter: false,
-            },
+            RaftMembershipResponse::Done => joined(false),
             other => other,
         };
     }
@@ -146,18 +137,12 @@ async fn join(
         .and_then(|replication| replication.get(&id).copied().flatten());
     let last = metrics.last_log_index.unwrap_or(0);
     if matched.is_none() || next_index(matched.as_ref()) + LAG_MAX < last {
-        return RaftMembershipResponse::Joined {
-            cluster,
-            voter: false,
-        };
+        return joined(false);
     }
     let change = ChangeMembers::AddVoterIds(BTreeSet::from([id]));
     let added = timeout_at(deadline, node.raft.change_membership(change, true)).await;
     match change_response(node, added.map(|added| added.map(drop))) {
-        RaftMembershipResponse::Done => RaftMembershipResponse::Joined {
-            cluster,
-            voter: true,
-        },
+        RaftMembershipResponse::Done => joined(true),
         other => other,
     }
 }

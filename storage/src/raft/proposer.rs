@@ -159,18 +159,7 @@ async fn propose(node: &RaftNode, mut jobs: Vec<ProposalJob>) -> Vec<ProposalJob
         return reject_forwarded(jobs);
     }
     if let Some(reason) = node.write_rejection_reason() {
-        let busy = |reason: &str| RaftSubmitResponse::Busy {
-            retry_ms: RETRY_AFTER.as_millis() as u64,
-            reason: reason.into(),
-        };
-        for job in jobs {
-            let response = if job.maybe_sent {
-                RaftSubmitResponse::Unknown
-            } else {
-                busy(&reason)
-            };
-            job.respond(response);
-        }
+        refuse_all(jobs, RETRY_AFTER.as_millis() as u64, &reason);
         return Vec::new();
     }
 
@@ -243,15 +232,7 @@ async fn forward_to_leader(
         }
         Ok(RaftSubmitResponse::NotLeader) => jobs,
         Ok(RaftSubmitResponse::Busy { retry_ms, reason }) => {
-            for job in jobs {
-                let reason = reason.clone();
-                let response = if job.maybe_sent {
-                    RaftSubmitResponse::Unknown
-                } else {
-                    RaftSubmitResponse::Busy { retry_ms, reason }
-                };
-                job.respond(response);
-            }
+            refuse_all(jobs, retry_ms, &reason);
             Vec::new()
         }
         Ok(RaftSubmitResponse::Unknown) | Err(crate::channel::RpcError::Unknown { .. }) => {
@@ -264,6 +245,21 @@ async fn forward_to_leader(
             tracing::debug!(%error, "the leader is unreachable");
             jobs
         }
+    }
+}
+
+/// Tells the submitters to retry later, unless an earlier attempt may have been applied.
+fn refuse_all(jobs: Vec<ProposalJob>, retry_ms: u64, reason: &str) {
+    for job in jobs {
+        let response = if job.maybe_sent {
+            RaftSubmitResponse::Unknown
+        } else {
+            RaftSubmitResponse::Busy {
+                retry_ms,
+                reason: reason.into(),
+            }
+        };
+        job.respond(response);
     }
 }
 

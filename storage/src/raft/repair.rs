@@ -7,7 +7,6 @@
 use std::{
     collections::BTreeMap,
     fs::{self, File},
-    io,
     ops::ControlFlow,
     path::{Path, PathBuf},
     sync::Arc,
@@ -23,6 +22,7 @@ use serde_json::json;
 
 use super::{
     RaftError, RaftStore, codec,
+    error::io_at,
     identity::{self, RaftIdentityFile, RaftIdentityRecord},
     log::{RaftLogStore, STREAM},
     state_machine::{self, MetadataStateMachine},
@@ -205,11 +205,6 @@ async fn create_atomically<T>(
     Ok(result)
 }
 
-fn io_at(path: &Path) -> impl FnOnce(io::Error) -> RaftError {
-    let path = path.to_owned();
-    move |source| RaftError::Io { path, source }
-}
-
 /// The number of recovered entries and the ranges of lost ones.
 type RecoveredEntries = (u64, Vec<(u64, u64)>);
 
@@ -369,7 +364,7 @@ impl RaftRepairSession {
 
     fn apply(&self, entry: &RaftLogEntry) -> Result<(), RaftError> {
         let applied = self.machine.apply_entry(entry);
-        applied.map(drop).map_err(|error| core_error(&error))
+        applied.map(drop).map_err(RaftError::core)
     }
 
     /// Adjusts an entry that follows a gap so that it has its original effect.
@@ -410,16 +405,10 @@ impl RaftRepairSession {
         })?;
         // The snapshot must exist before the log is purged, or neither would hold the state.
         let mut builder = self.machine.get_snapshot_builder().await;
-        builder
-            .build_snapshot()
-            .await
-            .map_err(|error| core_error(&error))?;
+        builder.build_snapshot().await.map_err(RaftError::core)?;
         let vote = self.log.save_vote(&RaftVote::new(term, node)).await;
-        vote.map_err(|error| core_error(&error))?;
-        self.log
-            .purge(id)
-            .await
-            .map_err(|error| core_error(&error))?;
+        vote.map_err(RaftError::core)?;
+        self.log.purge(id).await.map_err(RaftError::core)?;
         self.log.close();
         Ok(())
     }
@@ -484,10 +473,8 @@ fn read_entries(log: &Path, from: u64) -> Result<(Vec<RaftLogEntry>, u64), RaftE
         Err(error) => return Err(error.into()),
     }
     let entries = records.iter().map(|record| {
-        codec::decode(&record.payload).map_err(|error| RaftError::Malformed {
-            what: format!("entry {}", record.seq),
-            reason: error.to_string(),
-        })
+        codec::decode(&record.payload)
+            .map_err(|error| RaftError::malformed(format!("entry {}", record.seq), error))
     });
     Ok((entries.collect::<Result<_, _>>()?, end))
 }
@@ -496,12 +483,6 @@ fn copy(from: &Path, to: &Path) -> Result<(), RaftError> {
     fs::copy(from, to).map_err(io_at(from))?;
     let synced = File::open(to).and_then(|file| file.sync_all());
     synced.map_err(io_at(to))
-}
-
-fn core_error(error: &dyn std::fmt::Display) -> RaftError {
-    RaftError::Core {
-        reason: error.to_string(),
-    }
 }
 
 #[cfg(test)]

@@ -4,7 +4,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{AuditAction, MetadataRegistry, RegistryError, credentials, decode, encode, session};
+use super::{
+    AuditAction, MetadataRegistry, RegistryError, credentials, decode, decode_versioned, encode,
+    session, unchanged, with_document,
+};
 use crate::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreObject,
     StoreTransaction,
@@ -129,17 +132,13 @@ impl MetadataRegistry {
         let object = self
             .object(&ObjectKey::new(ObjectKind::User, username))
             .await?;
-        object.as_ref().map(decode_user).transpose()
+        object.as_ref().map(decode_versioned).transpose()
     }
 
     /// Returns all users, ordered by name.
     pub async fn users(&self) -> Result<Vec<(StoreObject, User)>, RegistryError> {
         let objects = self.all(ObjectKind::User).await?;
-        let with_user = |object: StoreObject| {
-            let user = decode(&object)?;
-            Ok((object, user))
-        };
-        objects.into_iter().map(with_user).collect()
+        objects.into_iter().map(with_document).collect()
     }
 
     /// Returns whether the first administrator has been created.
@@ -355,9 +354,7 @@ impl MetadataRegistry {
             let user = username.to_owned();
             return Err(RegistryError::LastAdministrator { user });
         }
-        let precondition = marker.map_or(ObjectPrecondition::Absent, |object| {
-            ObjectPrecondition::Version(object.version)
-        });
+        let precondition = unchanged(marker.as_ref());
         Ok(transaction.put(administrators_marker(), precondition, "{}"))
     }
 
@@ -373,8 +370,4 @@ impl MetadataRegistry {
             result => result,
         }
     }
-}
-
-fn decode_user(object: &StoreObject) -> Result<(Revision, User), RegistryError> {
-    Ok((object.version, decode(object)?))
 }

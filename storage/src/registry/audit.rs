@@ -5,7 +5,7 @@ use bytestring::ByteString;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{MetadataRegistry, RegistryError, audit_kind::AuditKind, decode, encode};
+use super::{MetadataRegistry, RegistryError, audit_kind::AuditKind, encode};
 use crate::{
     AuditEntry, AuditEntryDraft, AuditQuery, ObjectKey, ObjectKind, OperationOutcome,
     ReadConsistency, Revision, StoreOperation, StoreTransaction,
@@ -110,11 +110,7 @@ impl AuditExportCursor {
 impl MetadataRegistry {
     /// Returns the audit log's export cursor, if there has been an export.
     pub async fn copied(&self) -> Result<Option<AuditExportCursor>, RegistryError> {
-        let object = self
-            .store
-            .get(&AuditExportCursor::key(), ReadConsistency::Latest)
-            .await?;
-        object.as_ref().map(decode).transpose()
+        self.latest_document(&AuditExportCursor::key()).await
     }
 
     /// Returns the first entry that has not been exported, if an export is configured.

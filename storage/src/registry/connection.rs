@@ -3,9 +3,10 @@
 use serde_json::{Map, Value};
 
 use super::{
-    AuditAction, MetadataRegistry, RegistryEntity, RegistryError, definer, encode, group,
+    AuditAction, MetadataRegistry, RegistryError, definer, encode, group,
     named_connection::{connection_of, connection_users, object_name},
     snapshot::changes_snapshot,
+    unchanged,
     version::record_changes,
     workflow::{ConnectorReferences, ConnectorWrite},
 };
@@ -102,9 +103,7 @@ impl MetadataRegistry {
         if !workflows.is_empty() {
             return Err(RegistryError::InUse { key, workflows });
         }
-        let marker_precondition = existing_marker.map_or(ObjectPrecondition::Absent, |object| {
-            ObjectPrecondition::Version(object.version)
-        });
+        let marker_precondition = unchanged(existing_marker.as_ref());
         let transaction = StoreTransaction::new()
             .delete(key.clone(), precondition)
             .delete(marker.clone(), marker_precondition)
@@ -152,17 +151,10 @@ impl MetadataRegistry {
                 .map(|id| ObjectKey::new(ObjectKind::Sink, id)),
         );
 
-        let mut users = Vec::new();
-        for object in self
-            .list_by_prefix(ObjectKind::Workflow, "", ReadConsistency::Latest)
-            .await?
-        {
-            let entity = RegistryEntity::read(&object)?;
-            let references = ConnectorReferences::of(&entity.document);
-            if keys.iter().any(|key| references.names(key)) {
-                users.push(entity.id.to_string());
-            }
-        }
-        Ok(users)
+        self.matching_ids(ObjectKind::Workflow, |workflow| {
+            let references = ConnectorReferences::of(workflow);
+            keys.iter().any(|key| references.names(key))
+        })
+        .await
     }
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{AuditAction, MetadataRegistry, RegistryError, User, decode, encode};
+use super::{AuditAction, MetadataRegistry, RegistryError, User, decode, decode_versioned, encode};
 use crate::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction,
 };
@@ -61,8 +61,7 @@ impl MetadataRegistry {
             .store
             .get(&second_factor_key(user), ReadConsistency::Latest)
             .await?;
-        let object = object.map(|object| Ok((object.version, decode(&object)?)));
-        object.transpose()
+        object.as_ref().map(decode_versioned).transpose()
     }
 
     /// Saves a user's second factor. Without `audit`, no audit log entry is written, as when
@@ -96,11 +95,7 @@ impl MetadataRegistry {
 
     /// Returns a user's external identity.
     pub async fn identity(&self, user: &str) -> Result<Option<ExternalIdentity>, RegistryError> {
-        let object = self
-            .store
-            .get(&identity_key(user), ReadConsistency::Latest)
-            .await?;
-        object.as_ref().map(decode).transpose()
+        self.latest_document(&identity_key(user)).await
     }
 
     /// Returns the users linked to an identity, oldest first, each with the version of its object.
@@ -130,8 +125,7 @@ impl MetadataRegistry {
             }
         }
         users.sort_by_key(|user| user.created_ms);
-        let decoded = users.iter().map(|user| Ok((user.version, decode(user)?)));
-        decoded.collect()
+        users.iter().map(decode_versioned).collect()
     }
 
     /// Creates a user together with the link to an identity.

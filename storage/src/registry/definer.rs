@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{MetadataRegistry, RegistryError, decode, encode};
+use super::{MetadataRegistry, RegistryError, encode};
 use crate::{
     ObjectChange, ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision,
     StoreTransaction,
@@ -27,11 +27,7 @@ pub async fn definer_of(
     registry: &MetadataRegistry,
     part: &ObjectKey,
 ) -> Result<Option<String>, RegistryError> {
-    let object = registry
-        .store
-        .get(&key(part), ReadConsistency::Latest)
-        .await?;
-    let record: Option<DefinerRecord> = object.as_ref().map(decode).transpose()?;
+    let record: Option<DefinerRecord> = registry.latest_document(&key(part)).await?;
     Ok(record.map(|record| record.workflow))
 }
 

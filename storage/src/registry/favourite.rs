@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ATTEMPTS_MAX, MetadataRegistry, RegistryError, encode};
+use super::{ATTEMPTS_MAX, MetadataRegistry, RegistryError, encode, unchanged};
 use crate::{ObjectKey, ObjectKind, ObjectPrecondition, StoreTransaction};
 
 /// Maximum number of favorites per user.
@@ -59,9 +59,7 @@ impl MetadataRegistry {
                     limit: FAVOURITES_MAX,
                 });
             }
-            let precondition = existing.map_or(ObjectPrecondition::Absent, |object| {
-                ObjectPrecondition::Version(object.version)
-            });
+            let precondition = unchanged(existing.as_ref());
             let transaction = StoreTransaction::new()
                 .check(user_key.clone(), ObjectPrecondition::Present)
                 .put(key.clone(), precondition, encode(&favorites));

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use super::{MetadataRegistry, RegistryEntity, RegistryError, connection::usage_marker};
-use crate::{ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreTransaction};
+use super::{MetadataRegistry, RegistryError, connection::usage_marker};
+use crate::{ObjectKey, ObjectKind, ObjectPrecondition, StoreTransaction};
 
 /// Sink types that have members.
 const GROUP_TYPES: [&str; 2] = ["failover", "round_robin"];
@@ -49,19 +49,12 @@ pub(super) async fn groups_referencing(
     registry: &MetadataRegistry,
     key: &ObjectKey,
 ) -> Result<Vec<String>, RegistryError> {
-    let mut groups = Vec::new();
-    if key.kind == ObjectKind::Sink {
-        for object in registry
-            .list_by_prefix(ObjectKind::Sink, "", ReadConsistency::Latest)
-            .await?
-        {
-            let entity = RegistryEntity::read(&object)?;
-            if members_of(&entity.document).contains(key) {
-                groups.push(entity.id.to_string());
-            }
-        }
+    if key.kind != ObjectKind::Sink {
+        return Ok(Vec::new());
     }
-    Ok(groups)
+    registry
+        .matching_ids(ObjectKind::Sink, |sink| members_of(sink).contains(key))
+        .await
 }
 
 /// Adds preconditions that the member sinks exist, and markers that prevent their concurrent

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use super::{MetadataRegistry, RegistryEntity, RegistryError, decode};
+use super::{MetadataRegistry, RegistryError, decode};
 use crate::{ObjectKey, ObjectKind, ReadConsistency, StoreObject};
 
 const PREFIX: &str = ".connection/";
@@ -50,14 +50,12 @@ pub async fn connection_users(
     }
 
     for kind in [ObjectKind::Source, ObjectKind::Sink] {
-        for object in registry
-            .list_by_prefix(kind, "", ReadConsistency::Latest)
-            .await?
-        {
-            if connection_of(&RegistryEntity::read(&object)?.document).as_ref() == Some(key) {
-                users.push(object.key);
-            }
-        }
+        let ids = registry
+            .matching_ids(kind, |connector| {
+                connection_of(connector).as_ref() == Some(key)
+            })
+            .await?;
+        users.extend(ids.into_iter().map(|id| ObjectKey::new(kind, id)));
     }
     Ok(users)
 }

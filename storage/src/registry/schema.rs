@@ -4,6 +4,7 @@ use serde_json::{Map, Value};
 
 use super::{
     AuditAction, MetadataRegistry, RegistryEntity, RegistryError, connection::usage_marker, encode,
+    unchanged, version::version_number, workflow::exact_precondition,
 };
 use crate::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction,
@@ -37,11 +38,6 @@ fn version_key(name: &str, version: u64) -> ObjectKey {
     ObjectKey::new(ObjectKind::SchemaVersion, format!("{name}/{version:010}"))
 }
 
-fn latest_version(schema: &Map<String, Value>) -> u64 {
-    let version = schema.get("version").and_then(Value::as_u64);
-    version.unwrap_or_default()
-}
-
 impl MetadataRegistry {
     /// Saves a schema's settings, together with a new version if one is given.
     ///
@@ -61,28 +57,10 @@ impl MetadataRegistry {
         let current_version = current.as_ref().map(|entity| entity.version);
         // The new version number is derived from the object just read, so the write must expect
         // exactly that object.
-        let precondition = match (precondition, current_version) {
-            (ObjectPrecondition::Version(version), Some(current_version))
-                if version == current_version =>
-            {
-                precondition
-            }
-            (ObjectPrecondition::Any | ObjectPrecondition::Present, Some(current_version)) => {
-                ObjectPrecondition::Version(current_version)
-            }
-            (ObjectPrecondition::Any | ObjectPrecondition::Absent, None) => {
-                ObjectPrecondition::Absent
-            }
-            _ => {
-                return Err(RegistryError::Conflict {
-                    key,
-                    found: current_version,
-                });
-            }
-        };
+        let precondition = exact_precondition(&key, precondition, current_version)?;
         let previous_number = current
             .as_ref()
-            .map_or(0, |entity| latest_version(&entity.document));
+            .map_or(0, |entity| version_number(&entity.document));
         let number = previous_number + u64::from(version.is_some());
         if number > SCHEMA_VERSIONS_MAX {
             return Err(RegistryError::Limit {
@@ -126,9 +104,7 @@ impl MetadataRegistry {
         if !workflows.is_empty() {
             return Err(RegistryError::InUse { key, workflows });
         }
-        let marker_precondition = existing_marker.map_or(ObjectPrecondition::Absent, |object| {
-            ObjectPrecondition::Version(object.version)
-        });
+        let marker_precondition = unchanged(existing_marker.as_ref());
         let mut transaction = StoreTransaction::new()
             .delete(key.clone(), precondition)
             .delete(marker.clone(), marker_precondition)
@@ -154,18 +130,10 @@ impl MetadataRegistry {
 
     /// Returns the IDs of the workflows that reference a schema.
     pub async fn users_of_schema(&self, name: &str) -> Result<Vec<String>, RegistryError> {
-        let mut users = Vec::new();
-        for object in self
-            .list_by_prefix(ObjectKind::Workflow, "", ReadConsistency::Latest)
-            .await?
-        {
-            let entity = RegistryEntity::read(&object)?;
-            if referenced_schema(&entity.document).is_some_and(|(referenced, _)| referenced == name)
-            {
-                users.push(entity.id.to_string());
-            }
-        }
-        Ok(users)
+        self.matching_ids(ObjectKind::Workflow, |workflow| {
+            referenced_schema(workflow).is_some_and(|(referenced, _)| referenced == name)
+        })
+        .await
     }
 
     /// Returns the versions of a schema, oldest first.
@@ -203,7 +171,7 @@ impl MetadataRegistry {
         let version = match version {
             Some(version) => version,
             None => match self.find(ObjectKind::Schema, name).await? {
-                Some(schema) => latest_version(&schema.document),
+                Some(schema) => version_number(&schema.document),
                 None => return Ok(Vec::new()),
             },
         };

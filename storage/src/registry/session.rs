@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     AccessRole, AuditAction, MetadataRegistry, RegistryError, SESSIONS_MAX, TOKENS_MAX, decode,
-    encode,
+    decode_versioned, encode, with_document,
 };
 use crate::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreObject,
@@ -80,11 +80,7 @@ fn session_key(user: &str, hash: &str) -> ObjectKey {
 impl MetadataRegistry {
     /// Returns the setup token.
     pub async fn setup_token(&self) -> Result<Option<SetupToken>, RegistryError> {
-        let object = self
-            .store
-            .get(&setup_token_key(), ReadConsistency::Latest)
-            .await?;
-        object.as_ref().map(decode).transpose()
+        self.latest_document(&setup_token_key()).await
     }
 
     /// Stores a new setup token. Replaces an expired token, or any token if `replace` is set.
@@ -148,8 +144,7 @@ impl MetadataRegistry {
     ) -> Result<Revision, RegistryError> {
         let mut sessions: Vec<(StoreObject, UserSession)> = Vec::new();
         for object in self.user_sessions(user).await? {
-            let decoded = decode(&object)?;
-            sessions.push((object, decoded));
+            sessions.push(with_document(object)?);
         }
         sessions.sort_by_key(|(_, session)| std::cmp::Reverse(session.seen_ms));
         let mut transaction = StoreTransaction::new().put(
@@ -209,8 +204,7 @@ impl MetadataRegistry {
         hash: &str,
     ) -> Result<Option<(Revision, UserSession)>, RegistryError> {
         let object = self.object(&session_key(user, hash)).await?;
-        let decode_versioned = |object: StoreObject| Ok((object.version, decode(&object)?));
-        object.map(decode_versioned).transpose()
+        object.as_ref().map(decode_versioned).transpose()
     }
 
     /// Updates a session's last-used time. A session that was closed concurrently stays closed.
@@ -331,8 +325,7 @@ impl MetadataRegistry {
         id: &str,
     ) -> Result<Option<(Revision, ScopedToken)>, RegistryError> {
         let object = self.object(&ObjectKey::new(ObjectKind::Token, id)).await?;
-        let decode_versioned = |object: StoreObject| Ok((object.version, decode(&object)?));
-        object.map(decode_versioned).transpose()
+        object.as_ref().map(decode_versioned).transpose()
     }
 
     /// Returns all tokens with their ids, without their scopes.

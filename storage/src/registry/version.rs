@@ -300,7 +300,7 @@ async fn read_extension(
     }
 }
 
-/// Returns the version in a workflow document, or 0 if it has none.
+/// Returns the version in a workflow or schema document, or 0 if it has none.
 pub(super) fn version_number(document: &Map<String, Value>) -> u64 {
     document
         .get("version")

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{ATTEMPTS_MAX, AuditAction, MetadataRegistry, RegistryError, decode, encode};
+use super::{ATTEMPTS_MAX, AuditAction, MetadataRegistry, RegistryError, encode, with_document};
 use crate::{ObjectKey, ObjectKind, ObjectPrecondition, Revision, StoreObject, StoreTransaction};
 
 /// How long a worker is considered alive after its last heartbeat, in milliseconds.
@@ -52,11 +52,7 @@ impl MetadataRegistry {
     /// Returns all workers, ordered by id.
     pub async fn workers(&self) -> Result<Vec<(StoreObject, WorkerRecord)>, RegistryError> {
         let objects = self.all(ObjectKind::Worker).await?;
-        let with_worker = |object: StoreObject| {
-            let worker = decode(&object)?;
-            Ok((object, worker))
-        };
-        objects.into_iter().map(with_worker).collect()
+        objects.into_iter().map(with_document).collect()
     }
 
     /// Merges the fields that a worker reports into its document, creating the document if needed.

@@ -197,12 +197,7 @@ impl MetadataRegistry {
         let current_version = current.as_ref().map(|entity| entity.version);
         // The new version number is derived from the object just read, so the write must expect
         // exactly that object.
-        let Some(precondition) = exact_precondition(write.expect, current_version) else {
-            return Err(RegistryError::Conflict {
-                key,
-                found: current_version,
-            });
-        };
+        let precondition = exact_precondition(&key, write.expect, current_version)?;
         let previous = current.map(|entity| entity.document).unwrap_or_default();
         let version = version_number(&previous) + 1;
         let is_edit = current_version.is_some() && !matches!(kind, SaveKind::Declared(_));
@@ -487,22 +482,24 @@ pub(super) enum SaveKind {
     Declared(StoreTransaction),
 }
 
-/// Narrows `expected` to exactly the current version. Returns `None` if it does not hold.
-fn exact_precondition(
+/// Narrows `expected` to exactly the current version. Fails if it does not hold.
+pub(super) fn exact_precondition(
+    key: &ObjectKey,
     expected: ObjectPrecondition,
     current: Option<Revision>,
-) -> Option<ObjectPrecondition> {
+) -> Result<ObjectPrecondition, RegistryError> {
     match (expected, current) {
-        (ObjectPrecondition::Version(version), Some(current)) if version == current => {
-            Some(expected)
-        }
+        (ObjectPrecondition::Version(version), Some(current)) if version == current => Ok(expected),
         (ObjectPrecondition::Any | ObjectPrecondition::Present, Some(current)) => {
-            Some(ObjectPrecondition::Version(current))
+            Ok(ObjectPrecondition::Version(current))
         }
         (ObjectPrecondition::Any | ObjectPrecondition::Absent, None) => {
-            Some(ObjectPrecondition::Absent)
+            Ok(ObjectPrecondition::Absent)
         }
-        _ => None,
+        _ => Err(RegistryError::Conflict {
+            key: key.clone(),
+            found: current,
+        }),
     }
 }
 

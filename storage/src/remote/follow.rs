@@ -150,7 +150,7 @@ impl RemoteStoreFollower {
     /// Waits until the server has reached every revision seen so far. Behind a load balancer, it
     /// may be a different node.
     async fn wait_for_catch_up(&self) -> Result<(), StoreError> {
-        let required = self.client.cache().revision();
+        let required = self.client.cache().status.revision;
         let deadline = Instant::now() + CATCH_UP_TIMEOUT;
         while self.revision().await? < required {
             if Instant::now() >= deadline {

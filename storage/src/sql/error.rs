@@ -66,7 +66,7 @@ pub(super) fn to_store_error(error: Error) -> StoreError {
     };
     let store_error = match (&error, classify(&error)) {
         (Error::PoolTimedOut, _) => unavailable("did not respond in time"),
-        (Error::PoolClosed, _) => StoreError::new(StoreErrorKind::Stopped, "the store is closed"),
+        (Error::PoolClosed, _) => StoreError::closed(),
         (_, SqlErrorClass::Conflict) => unavailable("is contended by other nodes"),
         (_, SqlErrorClass::Disconnected) => unavailable("is unreachable"),
         (_, SqlErrorClass::Rejected) => unavailable("rejected a request from the metadata store"),

@@ -4,7 +4,6 @@ use std::{sync::Arc, time::Duration};
 
 use sqlx::AnyPool;
 use tokio::time::{MissedTickBehavior, timeout};
-use tokio_util::sync::CancellationToken;
 
 use super::{SqlStoreDialect, cache, error, read};
 use crate::{
@@ -23,7 +22,6 @@ pub(super) struct SqlChangePoller {
     pub(super) dialect: SqlStoreDialect,
     pub(super) shared: Arc<SharedDatabaseState>,
     pub(super) cache: Arc<DatabaseObjectCache>,
-    pub(super) closing: CancellationToken,
 }
 
 impl SqlChangePoller {
@@ -34,11 +32,11 @@ impl SqlChangePoller {
         let mut is_failing = false;
         loop {
             tokio::select! {
-                () = self.closing.cancelled() => return,
+                () = self.shared.closing.cancelled() => return,
                 _ = ticks.tick() => {}
             }
             let polled = tokio::select! {
-                () = self.closing.cancelled() => return,
+                () = self.shared.closing.cancelled() => return,
                 polled = timeout(POLL_TIMEOUT, self.poll_once()) => polled,
             };
             let Err(error) = polled.unwrap_or(Err(sqlx::Error::PoolTimedOut)) else {

@@ -14,7 +14,7 @@ use crate::{
     ObjectKind, ObjectRange, Revision, StoreEvent, StoreObject,
     database::{DatabaseHead, UnexpectedColumnValue, to_db_bound},
     limits::PAGE_MAX,
-    state::rows::{StoreCounters, StoreRows as _},
+    state::rows::StoreRows as _,
 };
 
 /// The connections that serve reads, and their SQL dialect.
@@ -60,19 +60,8 @@ pub(super) async fn read_meta(
         .query()
         .fetch_one(connection)
         .await?;
-    let head = DatabaseHead {
-        counters: StoreCounters {
-            now_ms: get_u64(&row, "now_ms")?,
-            revision: Revision(get_u64(&row, "revision")?),
-            next_entry: get_u64(&row, "next_entry")?,
-            bytes: get_u64(&row, "bytes")?,
-        },
-        entries: get_u64(&row, "entries")?,
-        leases: get_u64(&row, "leases")?,
-        next_change: get_u64(&row, "next_change")?,
-    };
     Ok(SqlMetaRow {
-        head,
+        head: DatabaseHead::decode(|column| get_u64(&row, column))?,
         clock_ms: get_u64(&row, "clock_ms")?,
     })
 }

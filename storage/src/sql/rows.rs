@@ -66,15 +66,6 @@ impl SqlWorkingSet {
         }
     }
 
-    pub(super) fn head(&self) -> DatabaseHead {
-        self.set.head
-    }
-
-    /// Returns the written objects in their final state.
-    pub(super) fn into_flushed(self) -> Vec<(ObjectKey, Option<StoreObject>)> {
-        self.set.flushed
-    }
-
     /// Prefetches the rows that the operations will read.
     pub(super) async fn fetch<'a>(
         &mut self,
@@ -255,24 +246,10 @@ impl SqlWorkingSet {
             SqlStatementBuilder::new(self.dialect, "DELETE FROM hermod_changes WHERE sequence < ");
         prune.bind(oldest_retained);
         prune.query().execute(&mut *connection).await?;
-        let mut update =
-            SqlStatementBuilder::new(self.dialect, "UPDATE hermod_meta SET revision = ");
-        let DatabaseHead {
-            counters,
-            entries,
-            leases,
-            next_change,
-        } = self.set.head;
-        update.bind(counters.revision.0);
-        for (column, value) in [
-            ("now_ms", counters.now_ms),
-            ("next_entry", counters.next_entry),
-            ("bytes", counters.bytes),
-            ("entries", entries),
-            ("leases", leases),
-            ("next_change", next_change),
-        ] {
-            update.push(&format!(", {column} = ")).bind(value);
+        let mut update = SqlStatementBuilder::new(self.dialect, "UPDATE hermod_meta");
+        for (index, (column, value)) in self.set.head.columns().into_iter().enumerate() {
+            update.push(if index == 0 { " SET " } else { ", " });
+            update.push(&format!("{column} = ")).bind(value);
         }
         update.query().execute(connection).await?;
         Ok(true)

@@ -25,7 +25,6 @@ use crate::{
         ObjectCacheUpdate, SharedDatabaseState, StopOnPanicGuard, TRANSACTION_TIMEOUT, fail_batch,
         first_attempt_timeout,
     },
-    state::apply,
 };
 
 /// Interval at which an unreachable server is retried and an idle connection is pinged.
@@ -193,11 +192,7 @@ impl SqlStoreWriter {
                 continue;
             }
             let error = error::to_store_error(error);
-            if error.kind() == StoreErrorKind::Stopped {
-                self.shared.stop(&error);
-            } else {
-                self.shared.set_blocked(Some(error.to_string()));
-            }
+            self.shared.record_write_failure(&error);
             return fail_batch(batch, error.kind(), &error.to_string());
         }
     }
@@ -313,14 +308,10 @@ async fn prepare<'c>(
                 rows.flush(&mut transaction).await?;
                 rows.fetch_trim(&mut transaction, *first).await?;
             }
-            let sequence = rows.head().next_change;
-            let (result, events) = apply(&mut rows.set, clock_ms, operation);
+            job_results.push(rows.set.apply(clock_ms, operation, &mut changes));
             if let StoreOperation::TrimJournal { first } = operation {
                 rows.trim(&mut transaction, *first).await?;
             }
-            rows.set.record_events(&events);
-            changes.extend((sequence..).zip(events));
-            job_results.push(result);
         }
         results.push(job_results);
     }
@@ -330,9 +321,9 @@ async fn prepare<'c>(
         record.on_conflict_update("writer", &["written", "at_ms"]);
         record.query().execute(&mut *transaction).await?;
     }
-    let head = rows.head();
+    let head = rows.set.head;
     // Later entries override earlier ones.
-    objects.extend(rows.into_flushed());
+    objects.extend(rows.set.flushed);
     let outcome = SqlBatchOutcome {
         results,
         head,

@@ -63,7 +63,7 @@ pub(super) fn to_store_error(error: Error, verb: &str) -> StoreError {
         (_, Some(code::CORRUPT | code::NOTADB)) => {
             stopped("the database file is corrupt".to_owned())
         }
-        (Error::PoolClosed, _) => stopped("the store is closed".to_owned()),
+        (Error::PoolClosed, _) => StoreError::closed(),
         _ => stopped(format!("the database cannot be {verb}")),
     };
     store_error.with_source(error)

@@ -4,7 +4,6 @@ use std::{sync::Arc, time::Duration};
 
 use sqlx::{Connection, SqliteConnection};
 use tokio::time::MissedTickBehavior;
-use tokio_util::sync::CancellationToken;
 
 use super::{error, rows};
 use crate::{
@@ -18,21 +17,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 pub(super) struct SqliteChangePoller {
     connection: SqliteConnection,
     shared: Arc<SharedDatabaseState>,
-    closing: CancellationToken,
     /// The last seen `PRAGMA data_version`, which changes with every commit by another connection.
     data_version: Option<i64>,
 }
 
 impl SqliteChangePoller {
-    pub(super) fn new(
-        connection: SqliteConnection,
-        shared: Arc<SharedDatabaseState>,
-        closing: CancellationToken,
-    ) -> Self {
+    pub(super) fn new(connection: SqliteConnection, shared: Arc<SharedDatabaseState>) -> Self {
         Self {
             connection,
             shared,
-            closing,
             data_version: None,
         }
     }
@@ -44,7 +37,7 @@ impl SqliteChangePoller {
         let mut is_failing = false;
         loop {
             tokio::select! {
-                () = self.closing.cancelled() => break,
+                () = self.shared.closing.cancelled() => break,
                 _ = ticks.tick() => {}
             }
             match self.poll_once().await {

@@ -8,7 +8,7 @@ use super::rows::read_head;
 use crate::{
     AuditEntry, AuditEntryDraft, AuditQuery, Lease, LeaseOwner, MetadataState, ObjectKey,
     ObjectKind, ObjectRange, Revision, StoreObject,
-    database::{UnexpectedColumnValue, to_db_bound},
+    database::{UnexpectedColumnValue, prefix_upper_bound, to_db_bound},
     limits::PAGE_MAX,
     state::rows::StoreRows as _,
 };
@@ -23,21 +23,6 @@ pub(super) fn get_text(row: &SqliteRow, column: &'static str) -> sqlx::Result<By
 
 fn get_bytes(row: &SqliteRow, column: &'static str) -> sqlx::Result<Bytes> {
     row.try_get::<Vec<u8>, _>(column).map(Bytes::from)
-}
-
-/// Returns the exclusive upper bound of all strings that start with `prefix`, or `None` if there is
-/// none.
-fn prefix_upper_bound(prefix: &str) -> Option<String> {
-    let mut chars: Vec<char> = prefix.chars().collect();
-    while let Some(last) = chars.pop() {
-        // Strings are ordered by their UTF-8 bytes, which is code point order.
-        let next = (last..=char::MAX).nth(1);
-        if let Some(next) = next {
-            chars.push(next);
-            return Some(chars.into_iter().collect());
-        }
-    }
-    None
 }
 
 fn decode_object(row: &SqliteRow, key: ObjectKey) -> sqlx::Result<StoreObject> {

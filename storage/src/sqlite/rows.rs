@@ -1,7 +1,7 @@
 //! The rows that an operation touches. They are prefetched before it is applied and written back
 //! afterward.
 
-use std::collections::HashMap;
+use std::mem::take;
 
 use bytes::Bytes;
 use bytestring::ByteString;
@@ -11,9 +11,9 @@ use super::read::{decode_lease, get_text, get_u64};
 use crate::{
     AuditEntry, Lease, MetadataState, ObjectKey, ObjectKind, Revision, StoreEvent, StoreObject,
     StoreOperation, archive,
-    database::{DatabaseHead, to_db_integer},
+    database::{DatabaseHead, DatabaseWorkingSet, to_db_integer},
     limits::FEED_EVENTS,
-    state::rows::{StoreCounters, StoreRows, StoredObjectMetadata, object_size},
+    state::rows::{StoreCounters, StoredObjectMetadata, object_size},
 };
 
 /// Reads the store's head from the single row of `meta`.
@@ -21,30 +21,16 @@ pub(super) async fn read_head(connection: &mut SqliteConnection) -> sqlx::Result
     let row = sqlx::query("SELECT * FROM meta")
         .fetch_one(connection)
         .await?;
-    Ok(DatabaseHead {
-        counters: StoreCounters {
-            now_ms: get_u64(&row, "now_ms")?,
-            revision: Revision(get_u64(&row, "revision")?),
-            next_entry: get_u64(&row, "next_entry")?,
-            bytes: get_u64(&row, "bytes")?,
-        },
-        entries: get_u64(&row, "entries")?,
-        leases: get_u64(&row, "leases")?,
-        next_change: get_u64(&row, "next_change")?,
-    })
+    DatabaseHead::decode(|column| get_u64(&row, column))
 }
 
 async fn write_head(connection: &mut SqliteConnection, head: &DatabaseHead) -> sqlx::Result<()> {
     const SQL: &str = "UPDATE meta SET revision = ?1, now_ms = ?2, next_entry = ?3, bytes = ?4, \
                        entries = ?5, leases = ?6, next_change = ?7";
-    let write = sqlx::query(SQL)
-        .bind(to_db_integer(head.counters.revision.0))
-        .bind(to_db_integer(head.counters.now_ms))
-        .bind(to_db_integer(head.counters.next_entry))
-        .bind(to_db_integer(head.counters.bytes))
-        .bind(to_db_integer(head.entries))
-        .bind(to_db_integer(head.leases))
-        .bind(to_db_integer(head.next_change));
+    let mut write = sqlx::query(SQL);
+    for (_, value) in head.columns() {
+        write = write.bind(to_db_integer(value));
+    }
     write.execute(connection).await.map(drop)
 }
 
@@ -63,264 +49,158 @@ pub(super) async fn import_state(
     } else if head.counters != StoreCounters::default() {
         return Ok(false);
     }
-    let mut rows = SqliteWorkingSet::new(head);
-    archive::fill(&mut rows, state);
-    rows.flush(&mut transaction, &[]).await?;
-    rows.finish(&mut transaction).await?;
+    let mut set = DatabaseWorkingSet::new(head);
+    archive::fill(&mut set, state);
+    flush(&mut transaction, &mut set).await?;
+    finish(&mut transaction, &set).await?;
     transaction.commit().await?;
     Ok(true)
 }
 
-/// The part of the store that one transaction's operations touch.
-#[derive(Debug)]
-pub(super) struct SqliteWorkingSet {
-    head: DatabaseHead,
-    objects: HashMap<ObjectKey, Option<StoredObjectMetadata>>,
-    leases: HashMap<ByteString, Option<Lease>>,
-    /// Number and total size of the audit log entries that a pending trim removes.
-    pending_trim: (u64, u64),
-    writes: Vec<SqliteRowWrite>,
-    changed: bool,
-}
-
-#[derive(Debug)]
-enum SqliteRowWrite {
-    PutObject(StoreObject),
-    RemoveObject(ObjectKey),
-    PutLease(Lease),
-    PushEntry(AuditEntry),
-    TrimEntries { first: u64 },
-}
-
-impl SqliteWorkingSet {
-    pub(super) fn new(head: DatabaseHead) -> Self {
-        Self {
-            head,
-            objects: HashMap::new(),
-            leases: HashMap::new(),
-            pending_trim: (0, 0),
-            writes: Vec::new(),
-            changed: false,
-        }
-    }
-
-    pub(super) fn head(&self) -> DatabaseHead {
-        self.head
-    }
-
-    /// Prefetches the rows that an operation will read.
-    pub(super) async fn fetch(
-        &mut self,
-        connection: &mut SqliteConnection,
-        operation: &StoreOperation,
-    ) -> sqlx::Result<()> {
-        match operation {
-            StoreOperation::Commit(transaction) => {
-                for guard in &transaction.guards {
-                    self.fetch_lease(connection, &guard.lease).await?;
-                }
-                for change in &transaction.changes {
-                    self.fetch_object(connection, change.subject().0).await?;
-                }
+/// Prefetches the rows that an operation will read. For a trim, it also deletes them.
+pub(super) async fn fetch(
+    connection: &mut SqliteConnection,
+    set: &mut DatabaseWorkingSet,
+    operation: &StoreOperation,
+) -> sqlx::Result<()> {
+    match operation {
+        StoreOperation::Commit(transaction) => {
+            for guard in &transaction.guards {
+                fetch_lease(connection, set, &guard.lease).await?;
             }
-            StoreOperation::Acquire { lease, .. }
-            | StoreOperation::Renew { lease, .. }
-            | StoreOperation::Release { lease, .. } => self.fetch_lease(connection, lease).await?,
-            StoreOperation::TrimJournal { first } => self.fetch_trim(connection, *first).await?,
+            for change in &transaction.changes {
+                fetch_object(connection, set, change.subject().0).await?;
+            }
         }
-        Ok(())
+        StoreOperation::Acquire { lease, .. }
+        | StoreOperation::Renew { lease, .. }
+        | StoreOperation::Release { lease, .. } => fetch_lease(connection, set, lease).await?,
+        StoreOperation::TrimJournal { first } => {
+            set.pending_trim = trim(connection, (*first).min(set.head.counters.next_entry)).await?;
+        }
     }
+    Ok(())
+}
 
-    async fn fetch_lease(
-        &mut self,
-        connection: &mut SqliteConnection,
-        name: &ByteString,
-    ) -> sqlx::Result<()> {
-        if !self.leases.contains_key(name) {
-            let row = sqlx::query("SELECT * FROM leases WHERE name = ?1")
-                .bind(&**name)
-                .fetch_optional(connection)
-                .await?;
-            let lease = row.map(|row| decode_lease(&row)).transpose()?;
-            self.leases.insert(name.clone(), lease);
-        }
-        Ok(())
-    }
-
-    async fn fetch_object(
-        &mut self,
-        connection: &mut SqliteConnection,
-        key: &ObjectKey,
-    ) -> sqlx::Result<()> {
-        const SQL: &str = "SELECT version, created_ms, octet_length(document) AS length \
-                           FROM objects WHERE kind = ?1 AND id = ?2";
-        if self.objects.contains_key(key) {
-            return Ok(());
-        }
-        let row = sqlx::query(SQL)
-            .bind(key.kind.as_str())
-            .bind(&*key.id)
+async fn fetch_lease(
+    connection: &mut SqliteConnection,
+    set: &mut DatabaseWorkingSet,
+    name: &ByteString,
+) -> sqlx::Result<()> {
+    if !set.leases.contains_key(name) {
+        let row = sqlx::query("SELECT * FROM leases WHERE name = ?1")
+            .bind(&**name)
             .fetch_optional(connection)
             .await?;
-        let metadata = match row {
-            None => None,
-            Some(row) => Some(StoredObjectMetadata {
-                version: Revision(get_u64(&row, "version")?),
-                created_ms: get_u64(&row, "created_ms")?,
-                bytes: object_size(key.id.len(), get_u64(&row, "length")? as usize),
-            }),
-        };
-        self.objects.insert(key.clone(), metadata);
-        Ok(())
+        let lease = row.map(|row| decode_lease(&row)).transpose()?;
+        set.leases.insert(name.clone(), lease);
     }
+    Ok(())
+}
 
-    async fn fetch_trim(
-        &mut self,
-        connection: &mut SqliteConnection,
-        first: u64,
-    ) -> sqlx::Result<()> {
-        // The sum must match `entry_weight`.
-        const SQL: &str = "SELECT count(*) AS entries, coalesce(sum(64 + octet_length(user) \
-                           + octet_length(action) + octet_length(entity_kind) \
-                           + octet_length(entity_id) + octet_length(document)), 0) AS bytes \
-                           FROM journal WHERE sequence < ?1";
-        let row = sqlx::query(SQL)
-            .bind(to_db_integer(first.min(self.head.counters.next_entry)))
-            .fetch_one(connection)
+async fn fetch_object(
+    connection: &mut SqliteConnection,
+    set: &mut DatabaseWorkingSet,
+    key: &ObjectKey,
+) -> sqlx::Result<()> {
+    const SQL: &str = "SELECT version, created_ms, octet_length(document) AS length \
+                       FROM objects WHERE kind = ?1 AND id = ?2";
+    if set.objects.contains_key(key) {
+        return Ok(());
+    }
+    let row = sqlx::query(SQL)
+        .bind(key.kind.as_str())
+        .bind(&*key.id)
+        .fetch_optional(connection)
+        .await?;
+    let metadata = match row {
+        None => None,
+        Some(row) => Some(StoredObjectMetadata {
+            version: Revision(get_u64(&row, "version")?),
+            created_ms: get_u64(&row, "created_ms")?,
+            bytes: object_size(key.id.len(), get_u64(&row, "length")? as usize),
+        }),
+    };
+    set.objects.insert(key.clone(), metadata);
+    Ok(())
+}
+
+/// Deletes the audit log entries before `first`, and returns their number and total size.
+async fn trim(connection: &mut SqliteConnection, first: u64) -> sqlx::Result<(u64, u64)> {
+    // The sum must match `entry_weight`.
+    const SQL: &str = "SELECT count(*) AS entries, coalesce(sum(64 + octet_length(user) \
+                       + octet_length(action) + octet_length(entity_kind) \
+                       + octet_length(entity_id) + octet_length(document)), 0) AS bytes \
+                       FROM journal WHERE sequence < ?1";
+    let row = sqlx::query(SQL)
+        .bind(to_db_integer(first))
+        .fetch_one(&mut *connection)
+        .await?;
+    let entries = get_u64(&row, "entries")?;
+    let bytes = get_u64(&row, "bytes")?;
+    if entries > 0 {
+        sqlx::query("DELETE FROM journal WHERE sequence < ?1")
+            .bind(to_db_integer(first))
+            .execute(connection)
             .await?;
-        self.pending_trim = (get_u64(&row, "entries")?, get_u64(&row, "bytes")?);
-        Ok(())
     }
-
-    /// Writes back an operation's changes and records its events.
-    pub(super) async fn flush(
-        &mut self,
-        connection: &mut SqliteConnection,
-        events: &[StoreEvent],
-    ) -> sqlx::Result<()> {
-        for write in std::mem::take(&mut self.writes) {
-            self.changed = true;
-            write.execute(connection).await?;
-        }
-        for event in events {
-            let (revision, kind, name) = match event {
-                StoreEvent::Object { revision, key } => {
-                    (revision.0, Some(key.kind.as_str()), &key.id)
-                }
-                StoreEvent::Lease { name } => (self.head.counters.revision.0, None, name),
-                StoreEvent::Lagged => continue,
-            };
-            sqlx::query("INSERT INTO changes VALUES (?1, ?2, ?3, ?4)")
-                .bind(to_db_integer(self.head.next_change))
-                .bind(to_db_integer(revision))
-                .bind(kind)
-                .bind(&**name)
-                .execute(&mut *connection)
-                .await?;
-            self.head.next_change += 1;
-        }
-        Ok(())
-    }
-
-    /// Writes the counters if anything changed. Returns whether it did.
-    pub(super) async fn finish(&mut self, connection: &mut SqliteConnection) -> sqlx::Result<bool> {
-        if self.changed {
-            // I9: the change table is bounded. A process that falls further behind reloads
-            // everything.
-            let oldest_retained = self.head.next_change.saturating_sub(FEED_EVENTS as u64);
-            sqlx::query("DELETE FROM changes WHERE sequence < ?1")
-                .bind(to_db_integer(oldest_retained))
-                .execute(&mut *connection)
-                .await?;
-            write_head(connection, &self.head).await?;
-        }
-        Ok(self.changed)
-    }
+    Ok((entries, bytes))
 }
 
-impl StoreRows for SqliteWorkingSet {
-    fn counters(&self) -> StoreCounters {
-        self.head.counters
-    }
-
-    fn set_counters(&mut self, counters: StoreCounters) {
-        // A transaction without changes still advances the revision. A change of time alone is not
-        // worth a sync.
-        self.changed |= counters.revision != self.head.counters.revision;
-        self.head.counters = counters;
-    }
-
-    fn object(&self, key: &ObjectKey) -> Option<StoredObjectMetadata> {
-        debug_assert!(self.objects.contains_key(key), "object was not prefetched");
-        self.objects.get(key).copied().flatten()
-    }
-
-    fn put_object(&mut self, object: StoreObject) {
-        let metadata = StoredObjectMetadata::from_object(&object);
-        self.objects.insert(object.key.clone(), Some(metadata));
-        self.writes.push(SqliteRowWrite::PutObject(object));
-    }
-
-    fn remove_object(&mut self, key: &ObjectKey) {
-        self.objects.insert(key.clone(), None);
-        self.writes.push(SqliteRowWrite::RemoveObject(key.clone()));
-    }
-
-    fn lease(&self, name: &ByteString) -> Option<&Lease> {
-        debug_assert!(self.leases.contains_key(name), "lease was not prefetched");
-        self.leases.get(name).and_then(Option::as_ref)
-    }
-
-    fn lease_count(&self) -> usize {
-        self.head.leases as usize
-    }
-
-    fn put_lease(&mut self, lease: Lease) {
-        let previous = self.leases.insert(lease.name.clone(), Some(lease.clone()));
-        if previous.flatten().is_none() {
-            self.head.leases += 1;
+/// Writes back an operation's changes and records its events.
+pub(super) async fn flush(
+    connection: &mut SqliteConnection,
+    set: &mut DatabaseWorkingSet,
+) -> sqlx::Result<()> {
+    set.changed |=
+        !set.dirty_objects.is_empty() || !set.dirty_leases.is_empty() || !set.entries.is_empty();
+    for (key, object) in take(&mut set.dirty_objects) {
+        match object {
+            Some(object) => put_object(connection, &object).await?,
+            None => remove_object(connection, &key).await?,
         }
-        self.writes.push(SqliteRowWrite::PutLease(lease));
     }
-
-    fn entry_count(&self) -> u64 {
-        self.head.entries
+    for lease in take(&mut set.dirty_leases).into_values() {
+        put_lease(connection, &lease).await?;
     }
-
-    fn push_entry(&mut self, entry: AuditEntry) {
-        self.head.entries += 1;
-        self.writes.push(SqliteRowWrite::PushEntry(entry));
+    for entry in take(&mut set.entries) {
+        push_entry(connection, &entry).await?;
     }
-
-    fn trim_entries(&mut self, first: u64) -> u64 {
-        let (entries, bytes) = std::mem::take(&mut self.pending_trim);
-        if entries > 0 {
-            self.head.entries -= entries;
-            self.writes.push(SqliteRowWrite::TrimEntries { first });
-        }
-        bytes
+    for change in take(&mut set.changes) {
+        sqlx::query("INSERT INTO changes VALUES (?1, ?2, ?3, ?4)")
+            .bind(to_db_integer(change.sequence))
+            .bind(to_db_integer(change.revision.0))
+            .bind(change.kind)
+            .bind(&*change.name)
+            .execute(&mut *connection)
+            .await?;
     }
+    Ok(())
 }
 
-impl SqliteRowWrite {
-    async fn execute(self, connection: &mut SqliteConnection) -> sqlx::Result<()> {
-        match self {
-            Self::PutObject(object) => put_object(connection, &object).await,
-            Self::RemoveObject(key) => {
-                let delete = sqlx::query("DELETE FROM objects WHERE kind = ?1 AND id = ?2")
-                    .bind(key.kind.as_str())
-                    .bind(&*key.id);
-                delete.execute(connection).await.map(drop)
-            }
-            Self::PutLease(lease) => put_lease(connection, &lease).await,
-            Self::PushEntry(entry) => push_entry(connection, &entry).await,
-            Self::TrimEntries { first } => {
-                let delete = sqlx::query("DELETE FROM journal WHERE sequence < ?1");
-                let delete = delete.bind(to_db_integer(first));
-                delete.execute(connection).await.map(drop)
-            }
-        }
+/// Writes the counters if anything changed.
+pub(super) async fn finish(
+    connection: &mut SqliteConnection,
+    set: &DatabaseWorkingSet,
+) -> sqlx::Result<()> {
+    if set.changed {
+        // I9: the change table is bounded. A process that falls further behind reloads
+        // everything.
+        let oldest_retained = set.head.next_change.saturating_sub(FEED_EVENTS as u64);
+        sqlx::query("DELETE FROM changes WHERE sequence < ?1")
+            .bind(to_db_integer(oldest_retained))
+            .execute(&mut *connection)
+            .await?;
+        write_head(connection, &set.head).await?;
     }
+    Ok(())
+}
+
+async fn remove_object(connection: &mut SqliteConnection, key: &ObjectKey) -> sqlx::Result<()> {
+    let delete = sqlx::query("DELETE FROM objects WHERE kind = ?1 AND id = ?2")
+        .bind(key.kind.as_str())
+        .bind(&*key.id);
+    delete.execute(connection).await.map(drop)
 }
 
 /// Returns the document as text if possible. It is then stored as `TEXT`, so that SQLite's

@@ -6,19 +6,14 @@ use std::{sync::Arc, time::Duration};
 use rand::RngExt;
 use sqlx::{Connection, SqliteConnection};
 
-use super::{
-    error,
-    file::SqliteFileLocation,
-    rows::{self, SqliteWorkingSet},
-};
+use super::{error, file::SqliteFileLocation, rows};
 use crate::{
     OperationOutcome, StoreErrorKind, StoreEvent,
     database::{
-        DatabaseHead, DatabaseWriteJob, DatabaseWriteReceiver, SharedDatabaseState,
-        StopOnPanicGuard, fail_batch,
+        DatabaseHead, DatabaseWorkingSet, DatabaseWriteJob, DatabaseWriteReceiver,
+        SharedDatabaseState, StopOnPanicGuard, fail_batch,
     },
     memory::wall_ms,
-    state::apply,
 };
 
 /// Bounds of the retry backoff while another process holds the write lock.
@@ -53,30 +48,14 @@ impl From<sqlx::Error> for SqliteBatchError {
 }
 
 pub(super) struct SqliteStoreWriter {
-    connection: SqliteConnection,
-    jobs: DatabaseWriteReceiver,
-    shared: Arc<SharedDatabaseState>,
-    file: SqliteFileLocation,
-    busy_timeout: Duration,
+    pub(super) connection: SqliteConnection,
+    pub(super) jobs: DatabaseWriteReceiver,
+    pub(super) shared: Arc<SharedDatabaseState>,
+    pub(super) file: SqliteFileLocation,
+    pub(super) busy_timeout: Duration,
 }
 
 impl SqliteStoreWriter {
-    pub(super) fn new(
-        connection: SqliteConnection,
-        jobs: DatabaseWriteReceiver,
-        shared: Arc<SharedDatabaseState>,
-        file: SqliteFileLocation,
-        busy_timeout: Duration,
-    ) -> Self {
-        Self {
-            connection,
-            jobs,
-            shared,
-            file,
-            busy_timeout,
-        }
-    }
-
     /// Runs until the store is closed and every accepted call has been answered.
     pub(super) async fn run(mut self) {
         let _panic_guard = StopOnPanicGuard(self.shared.clone());
@@ -100,11 +79,7 @@ impl SqliteStoreWriter {
         }
         if let Err(error) = self.begin(&mut batch).await {
             let error = error::to_store_error(error, "written");
-            if error.kind() == StoreErrorKind::Stopped {
-                self.shared.stop(&error);
-            } else {
-                self.shared.set_blocked(Some(error.to_string()));
-            }
+            self.shared.record_write_failure(&error);
             fail_batch(batch, error.kind(), &error.to_string());
             return;
         }
@@ -196,28 +171,25 @@ impl SqliteStoreWriter {
         // Store time is the maximum of the stored time, the latest time this process has seen, and
         // the wall clock.
         let now_ms = wall_ms().max(self.shared.now_ms());
-        let mut rows = SqliteWorkingSet::new(head);
+        let mut set = DatabaseWorkingSet::new(head);
         let mut results = Vec::with_capacity(batch.len());
         for job in batch {
             let mut job_results = Vec::with_capacity(job.operations.len());
             for operation in &job.operations {
-                rows.fetch(connection, operation).await?;
-                let sequence = rows.head().next_change;
-                let (result, events) = apply(&mut rows, now_ms, operation);
-                rows.flush(connection, &events).await?;
-                changes.extend((sequence..).zip(events));
-                job_results.push(result);
+                rows::fetch(connection, &mut set, operation).await?;
+                job_results.push(set.apply(now_ms, operation, &mut changes));
+                rows::flush(connection, &mut set).await?;
             }
             results.push(job_results);
         }
-        let is_modified = rows.finish(connection).await?;
+        rows::finish(connection, &set).await?;
         // I1: with `synchronous = FULL`, the WAL is synced when this returns.
         let committed = sqlx::query("COMMIT").execute(&mut *connection).await;
         committed.map_err(SqliteBatchError::InDoubt)?;
         Ok(SqliteBatchOutcome {
             results,
-            head: rows.head(),
-            changed: is_modified,
+            head: set.head,
+            changed: set.changed,
             changes,
         })
     }

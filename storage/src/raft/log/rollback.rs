@@ -102,10 +102,7 @@ impl RaftLogStore {
     }
 
     fn set_register(&self, name: &str, value: &impl Serialize) -> Result<AppendTicket, RaftError> {
-        let value = encode(value).map_err(|error| RaftError::Malformed {
-            what: name.into(),
-            reason: error.to_string(),
-        })?;
+        let value = encode(value).map_err(|error| RaftError::malformed(name, error))?;
 
         let mut batch = Batch::new();
         batch.reserved();

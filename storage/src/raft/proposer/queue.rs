@@ -247,10 +247,7 @@ impl Lane {
         };
         match timeout_at(enqueue_deadline, self.jobs.send(job)).await {
             Ok(Ok(())) => Ok(response),
-            Ok(Err(_)) => Err(StoreError::new(
-                StoreErrorKind::Stopped,
-                "the store is closed",
-            )),
+            Ok(Err(_)) => Err(StoreError::closed()),
             Err(_) => Err(queue_full_error()),
         }
     }

@@ -13,6 +13,7 @@ use super::StateMachineData;
 use crate::raft::{
     RaftError,
     codec::{self, RaftCodecError},
+    error::io_at,
     type_config::{RaftLogId, RaftMembership, RaftSnapshotMeta, next_index},
 };
 
@@ -88,10 +89,7 @@ struct CurrentSnapshot {
 impl RaftSnapshotStore {
     /// Loads the latest valid snapshot and quarantines corrupt ones.
     pub(crate) fn open(dir: &Path) -> Result<(Self, Option<StateMachineData>), RaftError> {
-        let io_error = |source| RaftError::Io {
-            path: dir.into(),
-            source,
-        };
+        let io_error = io_at(dir);
         fs::create_dir_all(dir).map_err(io_error)?;
         let mut paths = Vec::new();
         for file in fs::read_dir(dir).map_err(io_error)? {
@@ -115,10 +113,7 @@ impl RaftSnapshotStore {
                     return Err(RaftError::Io { path, source });
                 }
                 Err(RaftSnapshotError::Codec(error @ RaftCodecError::Newer { .. })) => {
-                    return Err(RaftError::Malformed {
-                        what: path.display().to_string(),
-                        reason: error.to_string(),
-                    });
+                    return Err(RaftError::malformed(path.display(), error));
                 }
                 // I6: a corrupt snapshot is reported and kept for inspection, but never served.
                 Err(error) => {
