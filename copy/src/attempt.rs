@@ -93,17 +93,9 @@ impl CopyAttempt {
             input_version: request.input_version(),
             follows: request.arguments.follow,
             target_name: request.target_name.clone(),
-            text_columns: Vec::new(),
-            not_null_columns: Vec::new(),
-            has_target_table: false,
             has_claims: true,
             has_single_source: true,
-            rows_before: 0,
-            has_target_key: false,
-            is_complete: false,
-            has_schema: false,
-            refused: Vec::new(),
-            created: None,
+            ..CopyRecord::default()
         };
         let mut attempt = Self {
             state: CopyState::lock(&config.data_dir)?,

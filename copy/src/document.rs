@@ -408,9 +408,7 @@ fn sink(request: &CopyRequest) -> Result<Value, CommandError> {
     }
     if request.flags().lowercase {
         sink["table"] = request
-            .target_name
-            .as_deref()
-            .unwrap_or("{table}")
+            .target_template()
             .replace("{table}", "{table:lower}")
             .into();
         sink["mapping"] = "auto".into();

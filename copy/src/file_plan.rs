@@ -49,13 +49,10 @@ pub async fn plan_files(
         files: matching_files(path).len(),
         records: table.rows.unwrap_or(0),
         target: request.to.to_string(),
-        table: request.to.is_database().then(|| {
-            request
-                .target_name
-                .as_deref()
-                .unwrap_or("{table}")
-                .replace("{table}", &table.name)
-        }),
+        table: request
+            .to
+            .is_database()
+            .then(|| request.target_template().replace("{table}", &table.name)),
         columns: table.shape.unwrap_or_default().columns().to_vec(),
         warnings: table
             .findings

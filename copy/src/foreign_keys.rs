@@ -11,13 +11,8 @@ use super::{
 
 /// Fails if a foreign key from or to the target of one of `tables` is violated.
 pub(crate) async fn check(plan: &WorkflowPlan, tables: &[Message]) -> Result<(), CommandError> {
-    let target = target::tables_of(plan).at_target()?;
-    let store = target.claim_store(&plan.id, &plan.sinks[0].id).await;
-    let broken = store
-        .at_target()?
-        .broken_foreign_keys(tables)
-        .await
-        .at_target()?;
+    let mut store = target::claim_store(plan).await.at_target()?;
+    let broken = store.broken_foreign_keys(tables).await.at_target()?;
     if broken.is_empty() {
         return Ok(());
     }

@@ -498,11 +498,7 @@ impl TableOwnership {
     async fn connect(&mut self) -> Result<Box<dyn ClaimStore>, ConnectorError> {
         match self.store.take() {
             Some((store, used_at)) if used_at.elapsed() < IDLE_MAX => Ok(store),
-            _ => {
-                target::tables_of(&self.plan)?
-                    .claim_store(&self.plan.id, &self.plan.sinks[0].id)
-                    .await
-            }
+            _ => target::claim_store(&self.plan).await,
         }
     }
 

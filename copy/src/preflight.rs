@@ -179,9 +179,7 @@ pub(crate) async fn choose_apply_mode(
 }
 
 async fn admit(plan: &WorkflowPlan, tables: &[Message]) -> Result<(), ConnectorError> {
-    let target = target::tables_of(plan)?;
-    let mut store = target.claim_store(&plan.id, &plan.sinks[0].id).await?;
-    store.admit(tables).await
+    target::claim_store(plan).await?.admit(tables).await
 }
 
 /// Returns, for each source table, a message that a sink routes like the table's rows.

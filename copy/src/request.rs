@@ -186,6 +186,11 @@ impl CopyRequest {
         self.schema.is_some()
     }
 
+    /// Returns the template for the names of the target's tables.
+    pub(crate) fn target_template(&self) -> &str {
+        self.target_name.as_deref().unwrap_or("{table}")
+    }
+
     /// Returns whether a file is copied to a database.
     pub(crate) fn loads_file(&self) -> bool {
         !self.from.is_database() && self.to.is_database()

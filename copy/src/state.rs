@@ -34,7 +34,7 @@ pub fn default_data_dir() -> PathBuf {
 }
 
 /// One attempt at a copy, which may take several runs.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "a stored format")]
 pub(crate) struct CopyRecord {
     /// Each attempt is a new workflow, or a SQL target would skip what an earlier one committed.

@@ -6,6 +6,7 @@ use hermod_engine::WorkflowPlan;
 use hermod_host::error::CommandError;
 use hermod_sdk::{
     Column, ColumnKind, ConnectorError, ErrorKind, Message,
+    internal::ClaimStore,
     scan::{KeyRange, ScannedRow, TableScan, TableTarget, TargetRequest, TargetTable},
 };
 
@@ -298,8 +299,7 @@ pub(crate) async fn empty(
         .chain(others)
         .cloned()
         .collect();
-    let target = tables_of(plan).at_target()?;
-    let store = target.claim_store(&plan.id, &plan.sinks[0].id).await;
+    let store = claim_store(plan).await;
     if let Err(error) = store.at_target()?.truncate(&sources).await {
         return Err(failure(tables).with_details(details([error.report()])));
     }
@@ -349,4 +349,13 @@ pub(crate) fn tables_of(plan: &WorkflowPlan) -> Result<Arc<dyn TableTarget>, Con
         .factory
         .table_target()
         .ok_or_else(|| ConnectorError::new(ErrorKind::Invalid, "its tables cannot be inspected"))
+}
+
+/// Opens the store of the sink's claims on the target's tables.
+pub(crate) async fn claim_store(
+    plan: &WorkflowPlan,
+) -> Result<Box<dyn ClaimStore>, ConnectorError> {
+    tables_of(plan)?
+        .claim_store(&plan.id, &plan.sinks[0].id)
+        .await
 }

@@ -67,7 +67,7 @@ pub(crate) use record::DeadLetterEntry;
 pub(crate) use registry::DeadLetterRegistry;
 pub(crate) use replay_buffer::{ReplayBuffer, ensure_sinks_exist};
 pub use transfer::DeadLetterChunk;
-pub(crate) use write::{store_dead_letters, store_dead_letters_with};
+pub(crate) use write::store_dead_letters;
 
 /// Kind for a failure at the start of the graph. The message is stored as ingested, before
 /// decoding.
@@ -368,13 +368,11 @@ impl DeadLetterQueue {
     pub async fn discard(&self, seqs: &[u64]) -> Result<u64, DeadLetterError> {
         let _guard = self.lock_updates().await;
         let dead_letters = self.get_open(seqs)?;
-        let build_batch = || {
-            let mut batch = Batch::new();
-            self.put_discarded_changes(&dead_letters, &mut batch);
-            self.put_marks(&dead_letters, DeadLetterState::Discarded, &mut batch);
-            batch
-        };
-        self.log.append(build_batch).await?;
+        let write = self.log.write(|batch| {
+            self.put_discarded_changes(&dead_letters, batch);
+            self.put_marks(&dead_letters, DeadLetterState::Discarded, batch);
+        });
+        write.await?;
         self.key_queues.on_closed(&dead_letters);
         Ok(dead_letters.len() as u64)
     }
@@ -386,11 +384,7 @@ impl DeadLetterQueue {
         state: DeadLetterState,
     ) -> Result<(), LogError> {
         self.log
-            .append(|| {
-                let mut batch = Batch::new();
-                self.put_marks(dead_letters, state, &mut batch);
-                batch
-            })
+            .write(|batch| self.put_marks(dead_letters, state, batch))
             .await
     }
 

@@ -39,7 +39,6 @@ mod block_writer;
 mod breaker;
 mod committed;
 mod consumer;
-mod controls;
 mod dead_letters;
 pub(crate) mod dispatcher;
 mod duplicates;
@@ -95,7 +94,6 @@ use positions::SinkPositions;
 use quarantine::CrashIsolation;
 use rate_limit::SinkRateLimiter;
 use reporter::SinkReporter;
-use stop_conditions::StopConditions;
 use tables::SinkTables;
 
 pub(crate) use consumer::FeedConsumer;
@@ -159,7 +157,8 @@ pub(crate) struct SinkDelivery {
     dead_letters: SinkDeadLetters,
     positions: SinkPositions,
     crashes: CrashIsolation,
-    stops: StopConditions,
+    /// Whether table events that the connector cannot apply are skipped.
+    ignores_table_events: bool,
     tables: Arc<SinkTables>,
     steps: Arc<dispatcher::EvaluatorContext>,
     flow: Arc<FlowControl>,
@@ -184,7 +183,7 @@ impl SinkDelivery {
         Self {
             dead_letters: SinkDeadLetters::new(&setup, tables.clone(), reporter.clone()),
             crashes: CrashIsolation::new(id.clone(), setup.crash_watch),
-            stops: StopConditions::new(id.clone(), tables.clone(), setup.ignores_table_events),
+            ignores_table_events: setup.ignores_table_events,
             tables,
             reporter,
             index: setup.index,

@@ -39,7 +39,9 @@ pub(crate) use options::{
 pub(crate) use ordering_key::OrderingKey;
 pub(crate) use released::encoded_option_keys;
 pub(crate) use report::ValidationReport;
-pub(crate) use section::{DocumentSection, UnparsedKeys, check_label, escape, is_empty};
+pub(crate) use section::{
+    DocumentSection, UnparsedKeys, check_label, escape, is_empty, rename_key, text_of,
+};
 pub(crate) use unknown_keys::find_unknown_keys;
 
 /// The connectors available to workflow definitions.

@@ -7,6 +7,7 @@ pub(crate) mod compute;
 pub(crate) mod directory;
 pub(crate) mod gates;
 pub(crate) mod limits;
+pub(crate) mod mutex;
 pub(crate) mod panics;
 pub(crate) mod request_pool;
 pub(crate) mod retry_log;

@@ -26,17 +26,14 @@ mod state;
 mod stored;
 pub(crate) mod timeline;
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use hermod_model::operations::{DivergenceCause, TableStatus, TableSummary, TableVerification};
 use hermod_sdk::{Message, Operation, TableNotice, TablePhase, TableReport, Text};
 use tokio::sync::Notify;
 
-use crate::primitives::clock;
+use crate::primitives::{clock, mutex::Mutex};
 use crate::tables::timeline::TableTimelineEntry;
 use basis::CopyDefinition;
 use copy::CopyEvent;
@@ -91,21 +88,23 @@ impl TableTracker {
     }
 
     pub(crate) fn set_tables_max(&self, tables_max: usize) {
-        self.lock().tables_max = tables_max;
+        self.state.lock().tables_max = tables_max;
     }
 
     pub(crate) fn tables_max(&self) -> usize {
-        self.lock().tables_max
+        self.state.lock().tables_max
     }
 
     /// Compares the copies with the definition of this run.
     pub(crate) fn start(&self, definition: CopyDefinition, run: RunStart) {
-        self.lock().for_source(|state| state.start(definition, run));
+        self.state
+            .lock()
+            .for_source(|state| state.start(definition, run));
     }
 
     /// Records that the run ends in order, so that its successor waits for any backlog.
     pub(crate) fn stop(&self) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if std::mem::take(&mut state.may_strand_changes) && state.is_listed {
             state.touch(SaveUrgency::Eventually);
         }
@@ -113,30 +112,32 @@ impl TableTracker {
 
     /// Records that the source has reached its end.
     pub(crate) fn end_source(&self) {
-        self.lock().end_source();
+        self.state.lock().end_source();
     }
 
     /// Returns how often the source has listed its tables in this run.
     pub(crate) fn listings(&self) -> u64 {
-        self.lock().listings
+        self.state.lock().listings
     }
 
     /// Returns what the source is doing with a table, however far behind the sinks are.
     pub(crate) fn source_phase(&self, table: &str) -> Option<TablePhase> {
-        Some(self.lock().tables.get(table)?.listing?.phase)
+        Some(self.state.lock().tables.get(table)?.listing?.phase)
     }
 
     /// Applies the tables of a source's report.
     pub(crate) fn apply_listing(&self, tables: &[TableReport]) {
         if !tables.is_empty() {
-            self.lock().for_source(|state| state.apply_listing(tables));
+            self.state
+                .lock()
+                .for_source(|state| state.apply_listing(tables));
         }
     }
 
     /// Logs and records the notices of a sink, or else of the source.
     pub(crate) fn apply_notices(&self, sink: Option<&str>, notices: &[TableNotice]) {
         for notice in notices {
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             match sink {
                 Some(_) => state.apply_notice(sink, notice),
                 None => state.for_source(|state| state.apply_notice(None, notice)),
@@ -146,22 +147,22 @@ impl TableTracker {
 
     /// Marks a table as diverged in one sink.
     pub(crate) fn diverge(&self, table: &str, cause: DivergenceCause, sink: &str, reason: &str) {
-        self.lock().diverge(table, cause, Some(sink), reason);
+        self.state.lock().diverge(table, cause, Some(sink), reason);
     }
 
     /// Removes a sink's mark that was raised with this reason, which no longer holds.
     pub(crate) fn withdraw(&self, table: &str, sink: &str, reason: &str) {
-        self.lock().withdraw(table, sink, reason);
+        self.state.lock().withdraw(table, sink, reason);
     }
 
     /// Makes every copy in a sink unverified.
     pub(crate) fn doubt_all(&self, sink: &str, reason: &str) {
-        self.lock().doubt_all(Some(sink), reason);
+        self.state.lock().doubt_all(Some(sink), reason);
     }
 
     /// Records the replay of a change whose order among the later changes of its row is unknown.
     pub(crate) fn record_unordered_replay(&self, message: &Message, sink: &str) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.is_listed && !state.definition.awaits_approvals {
             let reason = "a replayed dead letter may have overwritten a later change of its row";
             let table = message.qualified_table();
@@ -182,7 +183,7 @@ impl TableTracker {
     pub(crate) fn record_emptied(&self, truncate: &Message, sink: &str) {
         let table = truncate.qualified_table();
         let read_ms = truncate.ingest_time_ms.cast_unsigned();
-        self.lock().apply_to_copies(
+        self.state.lock().apply_to_copies(
             &table,
             Some(sink),
             CopyEvent::Emptied { read_ms },
@@ -192,66 +193,67 @@ impl TableTracker {
 
     /// Records that a message becomes a dead letter, before it is counted.
     pub(crate) fn track_dead_letter(&self, message: &Message) {
-        if let Some(entry) = self.lock().entry(&message.qualified_table()) {
+        if let Some(entry) = self.state.lock().entry(&message.qualified_table()) {
             entry.has_had_dead_letters = true;
         }
     }
 
     /// Returns whether the table of a message may have open dead letters.
     pub(crate) fn may_have_dead_letters(&self, message: &Message) -> bool {
-        let state = self.lock();
+        let state = self.state.lock();
         let entry = state.tables.get(&*message.qualified_table());
         entry.is_some_and(|entry| entry.has_had_dead_letters || entry.record.dead_letters > 0)
     }
 
     /// Records that a sink is about to receive an event that changes the table's existing rows.
     pub(crate) fn record_rewrite(&self, event: &Message) {
-        self.lock()
+        self.state
+            .lock()
             .record_rewrite(&event.qualified_table(), event.ingest_time_ms);
     }
 
     /// Returns the ingest time of the latest such event of any table, or 0.
     pub(crate) fn latest_rewrite_ms(&self) -> i64 {
-        self.lock().latest_rewrite_ms
+        self.state.lock().latest_rewrite_ms
     }
 
     /// Returns whether a message may be older than such an event of its table.
     pub(crate) fn precedes_rewrite(&self, message: &Message) -> bool {
-        let state = self.lock();
+        let state = self.state.lock();
         let entry = state.tables.get(&*message.qualified_table());
         entry.is_some_and(|entry| message.ingest_time_ms <= entry.record.rewritten_ms)
     }
 
     /// Sets the number of open dead letters of every table.
     pub(crate) fn set_dead_letters(&self, counts: &BTreeMap<Text, u64>) {
-        self.lock().set_dead_letters(counts);
+        self.state.lock().set_dead_letters(counts);
     }
 
     /// Advances the snapshots and repairs under way. `cursors` returns the slowest sink's cursor and
     /// the end of the buffer. It is called under the lock, so that no append is recorded in between.
     pub(crate) fn advance(&self, cursors: impl FnOnce() -> (u64, u64)) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let (delivered, end) = cursors();
         state.advance(delivered, end);
     }
 
     pub(crate) fn record_verification(&self, table: &str, verification: TableVerification) {
-        self.lock().record_verification(table, verification);
+        self.state.lock().record_verification(table, verification);
     }
 
     /// Clears a table's divergences at a user's request. Returns whether the table is known.
     pub(crate) fn mark_repaired(&self, table: &str) -> bool {
-        self.lock().mark_repaired(table)
+        self.state.lock().mark_repaired(table)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.lock().tables.is_empty()
+        self.state.lock().tables.is_empty()
     }
 
     /// Returns the tables, ordered by name. `oldest_ms` is the ingest time of the oldest message
     /// that a sink is waiting to write.
     pub(crate) fn statuses(&self, oldest_ms: Option<i64>) -> Vec<TableStatus> {
-        let (state, now_ms) = (self.lock(), clock::now_ms());
+        let (state, now_ms) = (self.state.lock(), clock::now_ms());
         let tables = state.current();
         tables
             .map(|(name, entry)| entry.status(name, oldest_ms, now_ms))
@@ -260,7 +262,7 @@ impl TableTracker {
 
     pub(crate) fn summary(&self) -> TableSummary {
         let mut summary = TableSummary::default();
-        for (name, entry) in self.lock().current() {
+        for (name, entry) in self.state.lock().current() {
             summary.count += 1;
             if entry.record.is_diverged() {
                 summary.diverged += 1;
@@ -274,12 +276,12 @@ impl TableTracker {
 
     /// Returns the timeline entries since the last call.
     pub(crate) fn take_timeline(&self) -> Vec<TableTimelineEntry> {
-        std::mem::take(&mut self.lock().timeline).into()
+        std::mem::take(&mut self.state.lock().timeline).into()
     }
 
     /// Returns whether a change of at least this urgency has not been stored.
     pub(crate) fn has_unsaved(&self, urgency: SaveUrgency) -> bool {
-        let state = self.lock();
+        let state = self.state.lock();
         state.saved_revision
             < match urgency {
                 SaveUrgency::Eventually => state.revision,
@@ -291,18 +293,14 @@ impl TableTracker {
     /// Encodes what outlives the run, and returns it with its revision.
     pub(crate) fn encode(&self) -> std::io::Result<(Bytes, u64)> {
         let (stored, revision) = {
-            let state = self.lock();
+            let state = self.state.lock();
             (state.to_stored(), state.revision)
         };
         Ok((stored.encode()?, revision))
     }
 
     pub(crate) fn mark_saved(&self, revision: u64) {
-        self.lock().saved_revision = revision;
-    }
-
-    fn lock(&self) -> MutexGuard<'_, TrackerState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().saved_revision = revision;
     }
 }
 

@@ -122,7 +122,7 @@ pub(super) fn replaces_values(request: &CopyRequest) -> bool {
 
 /// Returns the table that `--into` names for a source table of `database`.
 pub(super) fn target_of(request: &CopyRequest, database: &str, table: &str) -> TableName {
-    let template = request.target_name.as_deref().unwrap_or("{table}");
+    let template = request.target_template();
     let table = if request.flags().lowercase {
         table.to_ascii_lowercase()
     } else {

@@ -5,7 +5,7 @@ mod reader;
 use std::{
     collections::HashMap,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicI64, Ordering},
     },
 };
@@ -13,14 +13,17 @@ use std::{
 use hermod_sdk::{Message, Position, Text};
 use hermod_wal::{AppendTicket, Batch, LogReadLimit, ReadVisibility, Seq, StreamId};
 
-use crate::storage::{
-    block,
-    envelope::{self, ReplayOf, RowSchemaEncoding},
-    keys,
-    log::{DataLog, LogError},
-    row_schemas::BufferRowSchemas,
-    sink_renames::SinkRenames,
-    source_position,
+use crate::{
+    primitives::mutex::Mutex,
+    storage::{
+        block,
+        envelope::{self, ReplayOf, RowSchemaEncoding},
+        keys,
+        log::{DataLog, LogError},
+        row_schemas::BufferRowSchemas,
+        sink_renames::SinkRenames,
+        source_position,
+    },
 };
 
 pub(crate) use reader::FileBufferReader;
@@ -155,22 +158,20 @@ impl FileBuffer {
 
     /// Removes a register.
     pub(crate) async fn remove_register(&self, name: &str) -> Result<(), LogError> {
-        let append = self.log.append(|| {
-            let mut batch = Batch::new();
-            batch.unset(name);
-            batch.reserved();
-            batch
-        });
-        append.await.map(drop)
+        self.log.write_reserved(|batch| batch.unset(name)).await
     }
 
     pub(super) fn remember_parked_replay(&self, seq: u64, origin: ReplayOf) {
-        self.parked_replays().entry(seq).or_insert((origin, 0)).1 += 1;
+        self.parked_replays
+            .lock()
+            .entry(seq)
+            .or_insert((origin, 0))
+            .1 += 1;
     }
 
     /// Returns whether this was the last loaded record of a replay.
     pub(super) fn forget_parked_replay(&self, seq: u64) -> bool {
-        let mut replays = self.parked_replays();
+        let mut replays = self.parked_replays.lock();
         let Some((origin, records)) = replays.remove(&seq) else {
             return false;
         };
@@ -180,14 +181,8 @@ impl FileBuffer {
         records == 1
     }
 
-    fn parked_replays(&self) -> MutexGuard<'_, HashMap<u64, (ReplayOf, usize)>> {
-        self.parked_replays
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn replay_of(&self, seq: u64) -> Option<ReplayOf> {
-        if let Some((origin, _)) = self.parked_replays().get(&seq) {
+        if let Some((origin, _)) = self.parked_replays.lock().get(&seq) {
             return Some(*origin);
         }
 

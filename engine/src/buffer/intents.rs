@@ -6,12 +6,15 @@ mod files;
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, PoisonError, Weak},
+    sync::{Arc, Weak},
 };
 
 use hermod_sdk::fingerprint;
 
-use crate::{plan::ExecutionPlan, primitives::directory::OpenDirectory};
+use crate::{
+    plan::ExecutionPlan,
+    primitives::{directory::OpenDirectory, mutex::Mutex},
+};
 
 pub(crate) use files::IntentFiles;
 
@@ -36,7 +39,7 @@ impl IntentDirectory {
 
     /// Returns the logs of the sinks that use one. `cursors` are their stored cursors in `stream`.
     pub(crate) fn open(&self, plan: &ExecutionPlan, stream: &str, cursors: &[u64]) -> SinkIntents {
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.lock();
         open.retain(|_, files| files.strong_count() > 0);
 
         let logs = plan.sinks.iter().zip(cursors).map(|(sink, cursor)| {
@@ -55,7 +58,7 @@ impl IntentDirectory {
 
     /// Removes the files of a workflow that no run uses, such as those of a former sink or buffer.
     pub(crate) fn remove_unused(&self, workflow: &str) {
-        let open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let open = self.open.lock();
         let prefix = name_prefix(workflow);
 
         for file in self.log_dir.names().unwrap_or_default() {

@@ -151,17 +151,21 @@ pub(crate) async fn import(
     // If the source has nothing, a complete copy is what it removed in an earlier attempt.
     if !copied.is_some_and(|copied| manifest.is_empty() || *copied == digest) {
         if !WorkflowManifest::read(log, workflow).is_empty() {
-            write(destination, |batch| remove_workflow(log, workflow, batch)).await?;
+            destination
+                .write(|batch| remove_workflow(log, workflow, batch))
+                .await?;
         }
         if let Some(source) = source.filter(|_| !manifest.is_empty()) {
             copy(destination, &manifest, source).await?;
-            write(destination, |batch| batch.set(&digest_key, &digest)).await?;
+            destination
+                .write(|batch| batch.set(&digest_key, &digest))
+                .await?;
         }
     }
     if let Some(source) = source.filter(|_| !manifest.is_empty()) {
         source.remove(digest).await?;
     }
-    let finish = write(destination, |batch| {
+    let finish = destination.write(|batch| {
         batch.unset(&digest_key);
         batch.set(&keys::imported(workflow), &[]);
     });
@@ -175,7 +179,9 @@ async fn copy(
 ) -> Result<(), MigrationError> {
     for StreamRange { name, first, next } in &manifest.streams {
         let stream = destination.log().stream(name).map_err(LogError::from)?;
-        write(destination, |batch| batch.start_at(stream, Seq(*first))).await?;
+        destination
+            .write(|batch| batch.start_at(stream, Seq(*first)))
+            .await?;
         let mut position = *first;
         while position < *next {
             let records = source.records(name, position).await?;
@@ -183,7 +189,7 @@ async fn copy(
                 let reason = format!("`{name}` ends at {position} instead of {next}");
                 return Err(MigrationError::Source(reason));
             }
-            let append = write(destination, |batch| {
+            let append = destination.write(|batch| {
                 for record in &records {
                     batch.append(stream, record);
                 }
@@ -194,7 +200,7 @@ async fn copy(
     }
     // A register holds at most 64 KiB.
     for registers in manifest.registers.chunks(CHUNK_BYTES >> 16) {
-        let set = write(destination, |batch| {
+        let set = destination.write(|batch| {
             for (name, value) in registers {
                 batch.set(name, value);
             }
@@ -202,13 +208,4 @@ async fn copy(
         set.await?;
     }
     Ok(())
-}
-
-pub(crate) async fn write(log: &DataLog, build: impl Fn(&mut Batch)) -> Result<(), LogError> {
-    let append = log.append(|| {
-        let mut batch = Batch::new();
-        build(&mut batch);
-        batch
-    });
-    append.await
 }

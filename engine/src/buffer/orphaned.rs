@@ -8,7 +8,7 @@ use hermod_wal::{Batch, Log, StreamId};
 
 use crate::{
     plan::AcknowledgmentLevel,
-    storage::{cursor::StoredCursor, epoch, held, keys, parked, row_schemas},
+    storage::{cursor::StoredCursor, epoch, held, keys, log::stored_number, parked, row_schemas},
 };
 
 /// A buffer stream, either active or orphaned.
@@ -160,9 +160,7 @@ pub(crate) fn is_level_delivered(log: &Log, scope: &str) -> bool {
 
 /// Returns the sequence number after the last replayed dead letter in a buffer.
 fn replayed_end(log: &Log, scope: &str) -> u64 {
-    let value = log.register(&keys::replayed(scope));
-    let bytes = value.and_then(|bytes| bytes.first_chunk::<8>().copied());
-    bytes.map_or(0, u64::from_le_bytes)
+    stored_number(log, &keys::replayed(scope)).unwrap_or(0)
 }
 
 /// Adds to `batch` the changes that orphan or discard a fenced buffer.

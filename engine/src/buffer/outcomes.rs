@@ -15,17 +15,13 @@ mod stored;
 mod tests;
 mod upstream;
 
-use std::{
-    mem,
-    ops::Range,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::{mem, ops::Range};
 
 use hermod_sdk::Text;
 use hermod_wal::Log;
 
 use super::WorkflowBuffer;
-use crate::{plan::ExecutionPlan, storage::log::LogError};
+use crate::{plan::ExecutionPlan, primitives::mutex::Mutex, storage::log::LogError};
 use entries::{EntryKind, LedgerEntries};
 use skips::SkipStore;
 
@@ -70,7 +66,7 @@ impl OutcomeLedger {
         };
         ledger.sinks = plan.sinks.iter().map(|sink| sink.id.clone()).collect();
 
-        let mut state = ledger.lock();
+        let mut state = ledger.state.lock();
         state.entries.set_limits(plan.sinks.len(), ledger.is_stored);
         let previous = state
             .runs
@@ -101,7 +97,7 @@ impl OutcomeLedger {
 
     /// Names the workflow version that accepts messages in this run.
     pub(crate) fn set_version(&self, version: u64) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if let Some(run) = state.runs.last_mut() {
             run.version = Some(version);
         }
@@ -118,7 +114,7 @@ impl OutcomeLedger {
     /// Records that the messages in `seqs` were routed to a sink, except for those in `filtered`.
     pub(crate) fn record_routed(&self, sink: usize, seqs: Range<u64>, filtered: &[SeqBits]) {
         if let Some(sink) = self.sinks.get(sink) {
-            self.lock().entries.push_routed(sink, seqs, filtered);
+            self.state.lock().entries.push_routed(sink, seqs, filtered);
         }
     }
 
@@ -135,26 +131,31 @@ impl OutcomeLedger {
 
     /// Records that a message was routed to a sink, but deliberately not written.
     pub(crate) fn record_skipped(&self, sink: &Text, seq: u64) {
-        self.lock()
+        self.state
+            .lock()
             .entries
             .push(sink, seq..seq + 1, EntryKind::Skipped);
     }
 
     /// Records that a target has lost messages, which stay out from now on.
     pub(crate) fn record_given_up(&self, sink: &Text, seqs: Range<u64>) {
-        self.lock().entries.push(sink, seqs, EntryKind::Skipped);
+        self.state
+            .lock()
+            .entries
+            .push(sink, seqs, EntryKind::Skipped);
     }
 
     /// Records that a sink may have confirmed a message without writing it.
     pub(crate) fn record_uncertain(&self, sink: &Text, seq: u64) {
-        self.lock()
+        self.state
+            .lock()
             .entries
             .push(sink, seq..seq + 1, EntryKind::Uncertain);
     }
 
     /// Records that dead letter `number` is stored in place of the message `seq`.
     pub(crate) fn record_dead_letter(&self, sinks: &[Text], seq: Option<u64>, number: u64) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.dead_letters_end += 1;
 
         let Some(seq) = seq else { return };
@@ -167,7 +168,8 @@ impl OutcomeLedger {
 
     /// Returns the run that accepted a message.
     pub(crate) fn run_of(&self, seq: u64) -> Option<RunRecord> {
-        self.lock()
+        self.state
+            .lock()
             .runs
             .iter()
             .rfind(|run| run.from <= seq)
@@ -176,21 +178,17 @@ impl OutcomeLedger {
 
     /// Returns the runs that are remembered, oldest first.
     pub(crate) fn runs(&self) -> Vec<RunRecord> {
-        self.lock().runs.clone()
+        self.state.lock().runs.clone()
     }
 
     /// Returns what is recorded about a message at a sink.
     pub(crate) fn evidence(&self, sink: &str, seq: u64) -> SinkEvidence {
-        self.lock().entries.evidence(sink, seq)
+        self.state.lock().entries.evidence(sink, seq)
     }
 
     /// The same for consecutive messages.
     pub(crate) fn evidence_of(&self, sink: &str, seqs: Range<u64>) -> Vec<SinkEvidence> {
-        let excerpt = self.lock().entries.excerpt(sink, &seqs);
+        let excerpt = self.state.lock().entries.excerpt(sink, &seqs);
         seqs.map(|seq| excerpt.evidence(sink, seq)).collect()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, LedgerState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -7,7 +7,7 @@ mod successes;
 use std::{
     collections::{BTreeSet, HashMap},
     ops::Range,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use hermod_sdk::{Position, Text};
@@ -16,8 +16,9 @@ use prometheus::IntCounter;
 use tokio::sync::{Notify, watch};
 
 use super::{RingBuffer, outcomes::OutcomeLedger, target_offset::TargetOffset};
-use crate::storage::{
-    failure_clocks::FailureClocks, keys, settled::SettledRanges, source_position,
+use crate::{
+    primitives::mutex::Mutex,
+    storage::{failure_clocks::FailureClocks, keys, settled::SettledRanges, source_position},
 };
 use sink::SinkProgress;
 use successes::SuccessCounter;
@@ -163,7 +164,7 @@ impl DeliveryProgress {
 
     /// Completes the tracker, after what earlier runs have parked is published.
     pub(crate) fn with_outcomes(self, outcomes: OutcomeLedger) -> Self {
-        self.low.send_replace(self.lock().low());
+        self.low.send_replace(self.state.lock().low());
         Self { outcomes, ..self }
     }
 
@@ -191,7 +192,7 @@ impl DeliveryProgress {
 
     /// Sets the keys that a next owner must hold for a sink's parked records, or `None` for all.
     pub(crate) fn set_parked_keys(&self, sink: usize, keys: Option<BTreeSet<u64>>) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.sinks[sink].parked_keys != keys {
             state.sinks[sink].parked_keys = keys;
             self.moved.notify_one();
@@ -212,7 +213,7 @@ impl DeliveryProgress {
 
     /// Counts the messages that all sinks pass from now on, except those that are [excluded](Self::exclude).
     pub(crate) fn count_successes(&self, counter: IntCounter) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let from = state.lowest_cursor();
         let parked = state.most_parked();
         state.successes = Some(SuccessCounter::new(counter, from, parked));
@@ -221,7 +222,7 @@ impl DeliveryProgress {
     /// Records that messages were not processed successfully. Must be called before a cursor passes
     /// them.
     pub(crate) fn exclude(&self, messages: Range<u64>) {
-        if let Some(successes) = &mut self.lock().successes {
+        if let Some(successes) = &mut self.state.lock().successes {
             successes.exclude(messages);
         }
     }
@@ -236,7 +237,7 @@ impl DeliveryProgress {
     }
 
     fn update(&self, sink: usize, change: impl FnOnce(&mut SinkProgress)) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let Some(progress) = state.sinks.get_mut(sink) else {
             return;
         };
@@ -256,7 +257,7 @@ impl DeliveryProgress {
     /// Records a position that arrived without messages. It takes effect once everything below
     /// `next` is passed.
     pub(crate) fn record_position(&self, next: u64, position: &Position) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.idle_mark.next != next {
             // Messages have arrived since the earlier position, so it may be stale for their
             // partitions.
@@ -299,45 +300,50 @@ impl DeliveryProgress {
 
     /// Returns every sink's cursor. It may have passed parked records.
     pub(crate) fn cursors(&self) -> Vec<u64> {
-        self.lock().sinks.iter().map(|sink| sink.cursor).collect()
+        self.state
+            .lock()
+            .sinks
+            .iter()
+            .map(|sink| sink.cursor)
+            .collect()
     }
 
     /// Returns how many messages below `end` are ahead of a sink's cursor or parked.
     pub(crate) fn backlog(&self, sink: usize, end: u64) -> u64 {
-        self.lock().sinks[sink].backlog(end)
+        self.state.lock().sinks[sink].backlog(end)
     }
 
     /// Returns the ingest time of a sink's oldest parked record.
     pub(crate) fn oldest_parked_ms(&self, sink: usize) -> Option<i64> {
-        self.lock().sinks[sink].oldest_parked_ms
+        self.state.lock().sinks[sink].oldest_parked_ms
     }
 
     pub(crate) fn parked_records(&self, sink: usize) -> u64 {
-        self.lock().sinks[sink].parked_records
+        self.state.lock().sinks[sink].parked_records
     }
 
     /// Returns whether a sink is done with a message, or `None` if the message may be parked.
     pub(crate) fn has_finished(&self, sink: usize, seq: u64) -> Option<bool> {
-        self.lock().sinks[sink].has_finished(&(seq..seq.saturating_add(1)))
+        self.state.lock().sinks[sink].has_finished(&(seq..seq.saturating_add(1)))
     }
 
     pub(crate) fn failure_clocks(&self, sink: usize) -> FailureClocks {
-        self.lock().sinks[sink].failure_clocks.clone()
+        self.state.lock().sinks[sink].failure_clocks.clone()
     }
 
     /// Sets the times that the next checkpoint stores.
     pub(crate) fn set_failure_clocks(&self, sink: usize, clocks: FailureClocks) {
-        self.lock().sinks[sink].failure_clocks = clocks;
+        self.state.lock().sinks[sink].failure_clocks = clocks;
     }
 
     /// Sets the register that the next checkpoint stores.
     pub(crate) fn set_receipts(&self, sink: usize, register: Option<Vec<u8>>) {
-        self.lock().sinks[sink].receipts = register;
+        self.state.lock().sinks[sink].receipts = register;
     }
 
     /// Like [`Self::backlog`], but without what is settled ahead of the cursor.
     pub(crate) fn unsettled(&self, sink: usize, end: u64) -> u64 {
-        let progress = &self.lock().sinks[sink];
+        let progress = &self.state.lock().sinks[sink];
         end.saturating_sub(progress.cursor + progress.settled.messages()) + progress.parked_records
     }
 
@@ -347,7 +353,7 @@ impl DeliveryProgress {
         sink: usize,
         access: impl FnOnce(&mut SettledRanges) -> T,
     ) -> T {
-        access(&mut self.lock().sinks[sink].settled)
+        access(&mut self.state.lock().sinks[sink].settled)
     }
 
     /// Returns what a checkpoint stores. `encode_settled` is given a sink's ranges and its cursor.
@@ -358,7 +364,7 @@ impl DeliveryProgress {
         encode_settled: impl Fn(&SettledRanges, u64) -> Option<Vec<u8>>,
     ) -> ProgressSnapshot {
         let mut snapshot = ProgressSnapshot::default();
-        for (index, (id, sink)) in sinks.iter().zip(&self.lock().sinks).enumerate() {
+        for (index, (id, sink)) in sinks.iter().zip(&self.state.lock().sinks).enumerate() {
             snapshot.cursors.push(sink.cursor);
             snapshot.trims.extend(&sink.trims);
             snapshot.parked_keys.push(match sink.parked_records {
@@ -392,20 +398,20 @@ impl DeliveryProgress {
 
     /// Records that a sink has received the blocks below `next`.
     pub(crate) fn record_sent(&self, next: u64) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.sent = state.sent.max(next);
     }
 
     /// Returns how far the fastest sink has come, including a write of blocks that is in progress.
     pub(crate) fn furthest(&self) -> u64 {
-        let state = self.lock();
+        let state = self.state.lock();
         let cursors = state.sinks.iter().map(|sink| sink.cursor);
         cursors.fold(state.sent, u64::max)
     }
 
     /// Returns the mark that one sink has passed.
     pub(crate) fn mark_of(&self, sink: usize) -> ProgressMark {
-        let state = self.lock();
+        let state = self.state.lock();
         state.mark_of(state.sinks.get(sink))
     }
 
@@ -435,7 +441,7 @@ impl DeliveryProgress {
 
     /// Returns whether some cursors are behind the messages, but their sinks have settled them.
     fn is_settled_ahead(&self, seqs: &Range<u64>) -> bool {
-        let state = self.lock();
+        let state = self.state.lock();
         let mut behind = state
             .sinks
             .iter()
@@ -453,10 +459,6 @@ impl DeliveryProgress {
             }
             advanced.await;
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, ProgressState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -17,7 +17,7 @@ mod uploader;
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use hermod_sdk::{RemoteLogDurability, RemoteLogName, SinkFactory};
-use hermod_wal::{Batch, Log, LogOptions, disk::MirroredDisk};
+use hermod_wal::{Log, LogOptions, disk::MirroredDisk};
 
 use crate::storage::{
     keys,
@@ -95,22 +95,17 @@ impl RemoteBufferLog {
             return Ok(());
         }
         if self.log.log().registers(&prefix).is_empty() {
-            let copy = self.log.append(|| {
-                let mut batch = Batch::new();
+            let copy = self.log.write(|batch| {
                 for (name, value) in &positions {
                     batch.set(name, value);
                 }
-                batch
             });
             copy.await?;
         }
-        let removal = node_log.append(|| {
-            let mut batch = Batch::new();
+        let removal = node_log.write_reserved(|batch| {
             for (name, _) in &positions {
                 batch.unset(name);
             }
-            batch.reserved();
-            batch
         });
         removal.await
     }

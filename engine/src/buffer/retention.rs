@@ -6,7 +6,7 @@
 use std::{
     ops::Range,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     time::{Duration, Instant},
@@ -18,8 +18,8 @@ use hermod_wal::{Batch, Log, StreamId};
 use super::{FileBuffer, WorkflowBuffer, seek};
 use crate::{
     plan::{ExecutionPlan, RetentionPlan},
-    primitives::clock,
-    storage::keys,
+    primitives::{clock, mutex::Mutex},
+    storage::{keys, log::stored_number},
 };
 
 /// Log utilization at which delivered messages are no longer retained.
@@ -75,10 +75,7 @@ impl BufferRetention {
     }
 
     fn is_due(&self) -> bool {
-        let mut last_check = self
-            .last_check
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut last_check = self.last_check.lock();
         let is_due = last_check.is_none_or(|checked_at| checked_at.elapsed() >= CHECK_INTERVAL);
         if is_due {
             *last_check = Some(Instant::now());
@@ -145,6 +142,5 @@ pub(crate) fn record_period(plan: &ExecutionPlan, batch: &mut Batch) {
 
 /// Returns the retention period of a buffer's last run, if it has recorded one.
 pub(crate) fn stored_period_ms(log: &Log, scope: &str) -> Option<u64> {
-    let value = log.register(&keys::retention(scope))?;
-    value.first_chunk().copied().map(u64::from_le_bytes)
+    stored_number(log, &keys::retention(scope))
 }

@@ -1,15 +1,15 @@
 //! A bounded in-memory ring buffer of messages.
 
-use std::{
-    collections::VecDeque,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::VecDeque;
 
 use hermod_sdk::{Message, Text};
 use tokio::sync::Notify;
 
 use super::{BufferEntry, ChunkLimit};
-use crate::storage::envelope::{ReplayInfo, ReplayOf};
+use crate::{
+    primitives::mutex::Mutex,
+    storage::envelope::{ReplayInfo, ReplayOf},
+};
 
 /// Capacity of a ring (I9).
 #[derive(Clone, Copy, Debug)]
@@ -52,12 +52,12 @@ impl RingBuffer {
     }
 
     pub(crate) fn bounds(&self) -> (u64, u64) {
-        let state = self.lock();
+        let state = self.state.lock();
         (state.first, state.first + state.entries.len() as u64)
     }
 
     pub(crate) fn newest_ms(&self) -> i64 {
-        self.lock().newest_ms
+        self.state.lock().newest_ms
     }
 
     /// Appends messages as capacity allows, and returns the sequence number after the last.
@@ -81,7 +81,7 @@ impl RingBuffer {
     /// Appends the messages only if all of them fit now.
     pub(crate) fn try_push(&self, messages: Vec<Message>) -> Result<u64, Vec<Message>> {
         let next = {
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             let bytes: usize = messages.iter().map(Message::size).sum();
             let fits = state.entries.len() + messages.len() <= self.limits.messages
                 && state.bytes + bytes <= self.limits.bytes;
@@ -102,7 +102,7 @@ impl RingBuffer {
         messages: &mut std::iter::Peekable<impl Iterator<Item = Message>>,
         replay: Option<&ReplayInfo>,
     ) -> (usize, u64) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let previous_len = state.entries.len();
         while let Some(message) = messages.peek() {
             let is_full = state.entries.len() >= self.limits.messages
@@ -136,7 +136,7 @@ impl RingBuffer {
     }
 
     fn read_now(&self, from: u64, limit: ChunkLimit) -> Vec<BufferEntry> {
-        let state = self.lock();
+        let state = self.state.lock();
         let skip = from.saturating_sub(state.first) as usize;
         let available = state.entries.len().saturating_sub(skip).min(limit.messages);
         let mut entries = Vec::with_capacity(available);
@@ -152,7 +152,7 @@ impl RingBuffer {
     }
 
     pub(crate) fn replay_of(&self, seq: u64) -> Option<ReplayOf> {
-        let state = self.lock();
+        let state = self.state.lock();
         let index = usize::try_from(seq.checked_sub(state.first)?).ok()?;
         state.entries.get(index)?.replay.as_ref()?.origin
     }
@@ -160,7 +160,7 @@ impl RingBuffer {
     /// Frees everything below `below`.
     pub(crate) fn trim(&self, below: u64) {
         let freed = {
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             let count = (below.saturating_sub(state.first) as usize).min(state.entries.len());
             let freed: Vec<BufferEntry> = state.entries.drain(..count).collect();
             state.first += count as u64;
@@ -173,10 +173,6 @@ impl RingBuffer {
         if !freed.is_empty() {
             self.freed.notify_waiters();
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, RingState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -78,8 +78,7 @@ impl TableStore {
     }
 
     async fn write_parts(&self, log: &DataLog, status: &[u8]) -> Result<(), StopReason> {
-        let build_batch = || {
-            let mut batch = Batch::new();
+        let build_batch = |batch: &mut Batch| {
             let names: Vec<_> = (0..status.len().div_ceil(PART_BYTES))
                 .map(|part| keys::table_status_part(&self.workflow, part))
                 .collect();
@@ -93,10 +92,9 @@ impl TableStore {
             }
             // I8: like a cursor, the status may use the reserved disk space.
             batch.reserved();
-            batch
         };
         loop {
-            match log.append(&build_batch).await {
+            match log.write(&build_batch).await {
                 Ok(()) => return Ok(()),
                 Err(LogError::Full(_)) => tokio::time::sleep(FULL_DISK_DELAY).await,
                 Err(error) => return Err(failure(&error)),

@@ -3,16 +3,15 @@
 //! The register is written with the cursors: the sequence number after the offset, the first lost one or
 //! `u64::MAX`, a fingerprint of the target, and the first number that went to that target, each as a little-endian u64, and then the buffer's name.
 
-use std::{
-    ops::Range,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::ops::Range;
 
 use hermod_sdk::{
     Text,
     internal::{OffsetLoss, OffsetWatch, TargetObserver},
 };
 use prometheus::IntCounterVec;
+
+use crate::primitives::mutex::Mutex;
 
 #[derive(Debug)]
 pub(crate) struct TargetOffset {
@@ -75,7 +74,7 @@ impl TargetOffset {
         let [next, lost_from, fingerprint, since] =
             std::array::from_fn(|index| u64::from_le_bytes(numbers.as_chunks::<8>().0[index]));
         self.watch.reset(next.checked_sub(1));
-        *self.lock() = TargetState {
+        *self.state.lock() = TargetState {
             lost: (lost_from < next).then_some(lost_from..next),
             confirmed_fingerprint: fingerprint,
             location: 0,
@@ -85,7 +84,7 @@ impl TargetOffset {
 
     /// Returns the register. What follows the cursor is delivered again anyway, so it is not expected of the target.
     pub(super) fn encode(&self, cursor: u64) -> Option<Vec<u8>> {
-        let state = self.lock();
+        let state = self.state.lock();
         let confirmed = self.watch.confirmed().map(|last| last + 1);
         // A target that has yet to commit anything must not forget `since`.
         let next = confirmed
@@ -102,7 +101,7 @@ impl TargetOffset {
     /// Notes that the sink has been opened. A target that an edit has just named has lost nothing, unless it has a
     /// part of what its predecessor has confirmed, as a standby does.
     pub(crate) fn adopt_target(&self) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let fingerprint = self.fingerprint ^ state.location;
         let is_edited =
             std::mem::replace(&mut state.confirmed_fingerprint, fingerprint) != fingerprint;
@@ -118,12 +117,12 @@ impl TargetOffset {
 
     /// Returns whether messages from this one on were all meant for the current target.
     pub(crate) fn is_own(&self, seq: u64) -> bool {
-        seq >= self.lock().since
+        seq >= self.state.lock().since
     }
 
     /// Returns the lost messages below `next`, where delivery goes on, and retains them.
     pub(crate) fn hold(&self, loss: OffsetLoss, next: u64) -> Range<u64> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let earlier_end = state.lost.as_ref().map_or(0, |lost| lost.end);
         let start = loss.found.map_or(state.since, |last| last + 1);
         let missing = start..next.min(loss.confirmed + 1).max(earlier_end);
@@ -132,16 +131,12 @@ impl TargetOffset {
     }
 
     pub(crate) fn release(&self) {
-        self.lock().lost = None;
+        self.state.lock().lost = None;
     }
 
     /// Returns the first message that must be retained.
     pub(super) fn held_from(&self) -> Option<u64> {
-        self.lock().lost.as_ref().map(|lost| lost.start)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, TargetState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().lost.as_ref().map(|lost| lost.start)
     }
 }
 
@@ -151,7 +146,7 @@ impl TargetObserver for TargetOffset {
     }
 
     fn locate(&self, location: &str) {
-        self.lock().location = hermod_sdk::fingerprint(location.as_bytes());
+        self.state.lock().location = hermod_sdk::fingerprint(location.as_bytes());
     }
 
     fn former_ids(&self) -> &[Text] {

@@ -276,7 +276,8 @@ impl DeadLetterQueue {
                 .bounds(stream)
                 .is_some_and(|bounds| bounds.next.0 > range.next)
             {
-                self.commit_batch(|batch| batch.rewind(stream, Seq(range.next)))
+                self.log
+                    .write_reserved(|batch| batch.rewind(stream, Seq(range.next)))
                     .await?;
             }
         }
@@ -286,15 +287,16 @@ impl DeadLetterQueue {
             return Ok(());
         }
 
-        self.commit_batch(|batch| {
-            for StoredDeadLetter { number, record } in &step.open {
-                batch.append_with(front, |out| {
-                    out.extend_from_slice(&number.to_le_bytes());
-                    out.extend_from_slice(record);
-                });
-            }
-        })
-        .await
+        self.log
+            .write_reserved(|batch| {
+                for StoredDeadLetter { number, record } in &step.open {
+                    batch.append_with(front, |out| {
+                        out.extend_from_slice(&number.to_le_bytes());
+                        out.extend_from_slice(record);
+                    });
+                }
+            })
+            .await
     }
 
     async fn commit_step(&self, step: &CompactionStep) -> Result<(), DeadLetterError> {
@@ -324,7 +326,7 @@ impl DeadLetterQueue {
             layout.back.first += (kept.len() + step.closed.len()) as u64;
         }
 
-        let committed = self.commit_batch(|batch: &mut Batch| {
+        let committed = self.log.write_reserved(|batch: &mut Batch| {
             batch.trim(self.stream, Seq(range.start));
             batch.trim(
                 streams[usize::from(layout.back.stream)],

@@ -1,16 +1,13 @@
 //! Coordinates automatic replay with the source and the sinks: when they may start, and which sinks
 //! have had an outage.
 
-use std::{
-    collections::BTreeSet,
-    mem,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeSet, mem, time::Duration};
 
 use hermod_sdk::Text;
 use tokio::{sync::Notify, time::Instant};
 use tokio_util::sync::CancellationToken;
+
+use crate::primitives::mutex::Mutex;
 
 /// How long after startup pushed messages wait for the startup replay, which buffers open dead
 /// letters ahead of new messages.
@@ -116,14 +113,14 @@ impl ReplayCoordinator {
     /// Records that messages were dead-lettered because their sink was unreachable.
     pub(crate) fn record_retries_exhausted(&self, sink: &Text) {
         if self.is_enabled {
-            self.lock().exhausted.insert(sink.clone());
+            self.outages.lock().exhausted.insert(sink.clone());
         }
     }
 
     /// Records that a sink's outage has ended.
     pub(crate) fn record_recovered(&self, sink: &Text) {
         if self.is_enabled {
-            self.lock().recovered.insert(sink.clone());
+            self.outages.lock().recovered.insert(sink.clone());
             self.notify.notify_one();
         }
     }
@@ -150,12 +147,12 @@ impl ReplayCoordinator {
 
     /// Returns the sinks with dead letters from an ongoing outage.
     pub(crate) fn exhausted_sinks(&self) -> BTreeSet<Text> {
-        self.lock().exhausted.clone()
+        self.outages.lock().exhausted.clone()
     }
 
     /// Returns the sinks that have recovered since the last call, and forgets their outages.
     pub(crate) fn take_recovered(&self) -> RecoveredSinks {
-        let mut outages = self.lock();
+        let mut outages = self.outages.lock();
         let sinks = mem::take(&mut outages.recovered);
         let has_dead_letters = sinks.iter().any(|sink| outages.exhausted.contains(sink));
         outages.exhausted.retain(|sink| !sinks.contains(sink));
@@ -163,9 +160,5 @@ impl ReplayCoordinator {
             sinks,
             has_dead_letters,
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, SinkOutages> {
-        self.outages.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -21,14 +21,17 @@ use std::{
     hash::{DefaultHasher, Hash, Hasher},
     os::unix::fs::FileExt,
     pin::pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
     time::{Duration, Instant},
 };
 
 use hermod_sdk::{Message, Text};
 use tokio::sync::OwnedMutexGuard;
 
-use crate::{buffer::WorkflowBuffer, primitives::directory::OpenDirectory};
+use crate::{
+    buffer::WorkflowBuffer,
+    primitives::{directory::OpenDirectory, mutex::Mutex},
+};
 use evidence::{RecordActivity, SLOT_BYTES};
 
 pub(crate) use evidence::CrashEvidence;
@@ -90,7 +93,7 @@ impl CrashGuard {
 
     /// Registers a workflow run until the registration is dropped.
     pub(crate) fn register(self: &Arc<Self>) -> CrashRegistration {
-        let mut table = self.table();
+        let mut table = self.table.lock();
         if table.follows_crash.is_none() {
             let previous = self.log_dir.read(FILE_NAME).ok();
             table.follows_crash = Some(previous.is_some());
@@ -115,12 +118,8 @@ impl CrashGuard {
         CrashRegistration(self.clone())
     }
 
-    fn table(&self) -> MutexGuard<'_, CrashTable> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn set_activity(self: &Arc<Self>, index: usize, activity: RecordActivity) {
-        let mut table = self.table();
+        let mut table = self.table.lock();
         let is_executing = activity == RecordActivity::Executing;
         if is_executing && !table.is_sampler_running {
             table.resident_bytes = resident_bytes();
@@ -196,7 +195,7 @@ fn run_sampler(guard: &Weak<CrashGuard>) {
     while let Some(guard) = guard.upgrade() {
         std::thread::sleep(SAMPLE_INTERVAL);
         let resident = resident_bytes();
-        let mut table = guard.table();
+        let mut table = guard.table.lock();
         table.resident_bytes = resident;
         for index in 0..table.slots.len() {
             let Some(slot) = &mut table.slots[index] else {
@@ -239,7 +238,7 @@ pub(crate) struct CrashRegistration(Arc<CrashGuard>);
 impl CrashRegistration {
     /// Returns a watch on the workflow's backlog if the previous process crashed.
     pub(crate) fn watch(&self, workflow: &Text, buffer: &WorkflowBuffer) -> Option<CrashWatch> {
-        let follows_crash = self.0.table().follows_crash == Some(true);
+        let follows_crash = self.0.table.lock().follows_crash == Some(true);
         let (stream, end_seq) = match buffer {
             WorkflowBuffer::File(file) => (Some(file.name().clone()), file.bounds().1),
             WorkflowBuffer::Ring(_) => (None, RING_RECORDS),
@@ -255,7 +254,7 @@ impl CrashRegistration {
 
 impl Drop for CrashRegistration {
     fn drop(&mut self) {
-        let mut table = self.0.table();
+        let mut table = self.0.table.lock();
         table.workflows -= 1;
         if table.workflows == 0 {
             table.file = None;
@@ -292,12 +291,12 @@ impl CrashWatch {
     }
 
     pub(crate) fn has_suspects(&self) -> bool {
-        !self.guard.table().suspects.is_empty()
+        !self.guard.table.lock().suspects.is_empty()
     }
 
     /// Returns the evidence against a record, if it is a suspect.
     pub(crate) fn evidence(&self, key: u64) -> Option<CrashEvidence> {
-        let table = self.guard.table();
+        let table = self.guard.table.lock();
         let slot = table.slots[*table.suspects.get(&key)?].as_ref();
         slot.map(|slot| slot.evidence)
     }
@@ -306,7 +305,7 @@ impl CrashWatch {
     pub(crate) fn attempt_now(&self, evidence: CrashEvidence) -> GuardedAttempt {
         GuardedAttempt {
             guard: self.guard.clone(),
-            slot: self.guard.table().insert(evidence),
+            slot: self.guard.table.lock().insert(evidence),
             inactive_state: RecordActivity::Idle,
             _retry_guard: None,
         }
@@ -323,7 +322,7 @@ impl CrashWatch {
             .await
             .ok();
         // Another reader may have claimed the same record first.
-        let Some(slot) = self.guard.table().claim_suspect(prior.key) else {
+        let Some(slot) = self.guard.table.lock().claim_suspect(prior.key) else {
             return self.attempt_now(prior);
         };
         let attempt = GuardedAttempt {
@@ -370,7 +369,7 @@ impl GuardedAttempt {
 
 impl Drop for GuardedAttempt {
     fn drop(&mut self) {
-        let mut table = self.guard.table();
+        let mut table = self.guard.table.lock();
         let Some(CrashSlot { evidence, .. }) = table.slots[self.slot].take() else {
             return;
         };

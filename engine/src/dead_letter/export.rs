@@ -57,7 +57,8 @@ impl DeadLetterQueue {
         let Some(stream) = self.closed_stream.get() else {
             return Ok(());
         };
-        self.commit_batch(|batch| batch.trim(*stream, Seq(next)))
+        self.log
+            .write_reserved(|batch| batch.trim(*stream, Seq(next)))
             .await
     }
 
@@ -96,22 +97,13 @@ impl DeadLetterQueue {
 
     /// Sets a register.
     pub(crate) async fn set_register(&self, register: &str, value: &[u8]) -> Result<(), LogError> {
-        self.commit_batch(|batch| batch.set(register, value)).await
+        self.log
+            .write_reserved(|batch| batch.set(register, value))
+            .await
     }
 
     /// Removes a register.
     pub(crate) async fn remove_register(&self, register: &str) -> Result<(), LogError> {
-        self.commit_batch(|batch| batch.unset(register)).await
-    }
-
-    pub(super) async fn commit_batch(&self, build: impl Fn(&mut Batch)) -> Result<(), LogError> {
-        self.log
-            .append(|| {
-                let mut batch = Batch::new();
-                build(&mut batch);
-                batch.reserved();
-                batch
-            })
-            .await
+        self.log.write_reserved(|batch| batch.unset(register)).await
     }
 }

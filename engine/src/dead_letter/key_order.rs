@@ -6,15 +6,12 @@
 //! and written, or discarded. A row therefore never regresses to an older value, no matter when its
 //! dead letters are replayed.
 
-use std::{
-    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use hermod_sdk::{Message, Text};
 
 use super::{APPROVAL, DeadLetter, DeadLetterEntry, OVERTAKEN};
-use crate::{plan::OrderingKey, storage::envelope::ReplayOf};
+use crate::{plan::OrderingKey, primitives::mutex::Mutex, storage::envelope::ReplayOf};
 
 /// Kind for a dead letter that is only waiting for an earlier one with the same key.
 pub(crate) const WAITS: &str = "waits";
@@ -142,10 +139,6 @@ fn find_rank(
 }
 
 impl KeyQueues {
-    fn lock(&self) -> MutexGuard<'_, Option<KeyQueueState>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Starts tracking order for the sinks of a run, each with its ordering key.
     pub(crate) fn start(
         &self,
@@ -157,17 +150,17 @@ impl KeyQueues {
             orderings: sinks.into_iter().collect(),
             ..KeyQueueState::default()
         };
-        *self.lock() = Some(state);
+        *self.state.lock() = Some(state);
     }
 
     /// Returns whether a run is tracking order.
     pub(crate) fn is_started(&self) -> bool {
-        self.lock().is_some()
+        self.state.lock().is_some()
     }
 
     /// Clears all queues, unless another run has started.
     pub(crate) fn stop(&self, owner: &KeyQueueOwner) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.as_ref().is_some_and(|state| state.owner == *owner) {
             *state = None;
         }
@@ -175,7 +168,7 @@ impl KeyQueues {
 
     /// Loads dead letters that were already open.
     pub(crate) fn load(&self, dead_letters: &[DeadLetter]) {
-        if let Some(state) = &mut *self.lock() {
+        if let Some(state) = &mut *self.state.lock() {
             for dead_letter in dead_letters
                 .iter()
                 .filter(|dead_letter| !dead_letter.is_lost())
@@ -200,7 +193,7 @@ impl KeyQueues {
         sinks: &[Text],
         message: &Message,
     ) {
-        let Some(state) = &mut *self.lock() else {
+        let Some(state) = &mut *self.state.lock() else {
             return;
         };
         let Some(first_ms) = origin.first_ms else {
@@ -222,12 +215,12 @@ impl KeyQueues {
 
     /// Returns the hash that selects a message's queue, if it has one.
     pub(crate) fn key_hash(&self, sink: &Text, message: &Message) -> Option<u64> {
-        Some(self.lock().as_ref()?.queue_key(sink, message)?.1)
+        Some(self.state.lock().as_ref()?.queue_key(sink, message)?.1)
     }
 
     /// Adds newly written dead letters, numbered from `first`.
     pub(super) fn on_opened(&self, first: u64, entries: &[DeadLetterEntry]) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let Some(state) = &mut *state else { return };
         for (entry, seq) in entries.iter().zip(first..) {
             if [APPROVAL, OVERTAKEN].contains(&&*entry.kind) {
@@ -261,7 +254,7 @@ impl KeyQueues {
         dead_letters: &[DeadLetter],
         append: impl FnOnce() -> Result<(u64, T), E>,
     ) -> Result<(u64, T), E> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let appended = append()?;
         if let Some(state) = &mut *state {
             for (dead_letter, replay_seq) in dead_letters.iter().zip(appended.0..) {
@@ -284,7 +277,7 @@ impl KeyQueues {
 
     /// Records that a replay of these dead letters failed.
     pub(super) fn on_replay_failed(&self, dead_letters: &[DeadLetter]) {
-        if let Some(state) = &mut *self.lock() {
+        if let Some(state) = &mut *self.state.lock() {
             state.update(dead_letters, |item| {
                 item.replay_seq = None;
                 true
@@ -294,14 +287,15 @@ impl KeyQueues {
 
     /// Removes closed dead letters from their queues.
     pub(super) fn on_closed(&self, dead_letters: &[DeadLetter]) {
-        if let Some(state) = &mut *self.lock() {
+        if let Some(state) = &mut *self.state.lock() {
             state.update(dead_letters, |_| false);
         }
     }
 
     /// Returns whether all queues are empty.
     pub(crate) fn is_idle(&self) -> bool {
-        self.lock()
+        self.state
+            .lock()
             .as_ref()
             .is_none_or(|state| state.queues.is_empty())
     }
@@ -315,7 +309,7 @@ impl KeyQueues {
         message: &Message,
         replay_of: impl Fn() -> Option<ReplayOf>,
     ) -> Option<KeyQueueBlocker> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let state = state.as_mut()?;
         let queue = state.queue_key(sink, message)?;
         let queue = state.queues.get_mut(&queue)?;
@@ -346,7 +340,7 @@ impl KeyQueues {
     /// Removes the entries that the sinks have passed and returns, in order, the sequence numbers
     /// of the dead letters this unblocks. The callback says whether a sink is done with a message.
     pub(crate) fn release(&self, has_finished: impl Fn(&str, u64) -> bool) -> Vec<u64> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let Some(state) = &mut *state else {
             return Vec::new();
         };

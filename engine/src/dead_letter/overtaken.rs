@@ -7,7 +7,6 @@
 use std::collections::BTreeMap;
 
 use hermod_sdk::{Message, Text};
-use hermod_wal::Batch;
 
 use super::{DeadLetter, DeadLetterQueue, marks::MARKS_PER_CHUNK};
 use crate::storage::{keys, log::LogError, sink_renames::NEWER_ROW_MARK};
@@ -105,13 +104,10 @@ impl DeadLetterQueue {
         }
 
         self.log
-            .append(|| {
-                let mut batch = Batch::new();
+            .write_reserved(|batch| {
                 for (name, bits) in &registers {
                     batch.set(name, bits);
                 }
-                batch.reserved();
-                batch
             })
             .await
     }
@@ -125,13 +121,10 @@ impl DeadLetterQueue {
         }
 
         self.log
-            .append(|| {
-                let mut batch = Batch::new();
+            .write_reserved(|batch| {
                 for (name, _) in &registers {
                     batch.unset(name);
                 }
-                batch.reserved();
-                batch
             })
             .await
     }

@@ -132,14 +132,7 @@ pub(super) fn decode_failure(bytes: &Bytes) -> Result<DeadLetterEntry, WireError
 }
 
 fn read_failure(fields: &mut WireFieldReader<'_>) -> Result<DeadLetterEntry, WireError> {
-    let format = fields.u8()?;
-    if format == 0 || format > FORMAT {
-        return Err(WireError::Newer {
-            what: "dead letter",
-            found: format,
-            supported: FORMAT,
-        });
-    }
+    let format = fields.format("dead letter", FORMAT)?;
     let origin_offset = fields.offset();
     let origin = fields.u8()?;
     let attempts = fields.u32()?;

@@ -1,14 +1,14 @@
 //! Shares one handle per dead-letter queue, so that concurrent updates are serialized.
 
-use std::{
-    collections::HashMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::HashMap;
 
 use hermod_sdk::Text;
 
 use super::DeadLetterQueue;
-use crate::storage::log::{DataLog, LogError};
+use crate::{
+    primitives::mutex::Mutex,
+    storage::log::{DataLog, LogError},
+};
 
 /// The dead-letter queues of an engine's workflows, running or not.
 #[derive(Default)]
@@ -17,7 +17,7 @@ pub(crate) struct DeadLetterRegistry(Mutex<HashMap<Text, DeadLetterQueue>>);
 impl DeadLetterRegistry {
     /// Returns a workflow's dead-letter queue if it exists in the log.
     pub(crate) fn find(&self, log: &DataLog, workflow: &str) -> Option<DeadLetterQueue> {
-        let mut queues = self.lock();
+        let mut queues = self.0.lock();
         if let Some(cached) = queues.get(workflow) {
             return Some(cached.clone());
         }
@@ -32,7 +32,7 @@ impl DeadLetterRegistry {
         log: &DataLog,
         workflow: &Text,
     ) -> Result<DeadLetterQueue, LogError> {
-        let mut queues = self.lock();
+        let mut queues = self.0.lock();
         if let Some(cached) = queues.get(workflow) {
             return Ok(cached.clone());
         }
@@ -43,15 +43,11 @@ impl DeadLetterRegistry {
 
     /// Makes `queue` the workflow's queue, in place of one in a different log.
     pub(crate) fn replace(&self, workflow: &Text, queue: DeadLetterQueue) {
-        self.lock().insert(workflow.clone(), queue);
+        self.0.lock().insert(workflow.clone(), queue);
     }
 
     /// Drops the cached handle of a workflow that is moving to a different log.
     pub(crate) fn remove(&self, workflow: &str) {
-        self.lock().remove(workflow);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<Text, DeadLetterQueue>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().remove(workflow);
     }
 }

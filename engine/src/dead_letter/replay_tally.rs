@@ -1,13 +1,11 @@
 //! Counts the dead letters that were replayed without a user's request, for the audit log.
 
-use std::{
-    collections::BTreeMap,
-    mem,
-    sync::{Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, mem};
 
 use hermod_sdk::Text;
 use serde::Serialize;
+
+use crate::primitives::mutex::Mutex;
 
 /// Why dead letters were replayed automatically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -39,13 +37,13 @@ pub(crate) struct ReplayTally(Mutex<BTreeMap<(Text, ReplayTrigger), u64>>);
 impl ReplayTally {
     pub(crate) fn add(&self, workflow: &Text, trigger: ReplayTrigger, count: u64) {
         if count > 0 {
-            let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut counts = self.0.lock();
             *counts.entry((workflow.clone(), trigger)).or_default() += count;
         }
     }
 
     pub(crate) fn take(&self) -> Vec<AutomaticReplay> {
-        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.0.lock();
         mem::take(&mut *counts)
             .into_iter()
             .map(|((workflow, trigger), count)| AutomaticReplay {

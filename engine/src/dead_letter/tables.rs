@@ -106,13 +106,7 @@ impl DeadLetterQueue {
 
     /// Forgets the discarded changes. The caller holds the update lock since it read them.
     pub(crate) async fn clear_discarded_changes(&self) -> Result<(), LogError> {
-        let build_batch = || {
-            let mut batch = Batch::new();
-            batch.unset(&keys::discarded(&self.workflow));
-            batch.reserved();
-            batch
-        };
-        self.log.append(build_batch).await
+        self.remove_register(&keys::discarded(&self.workflow)).await
     }
 
     /// Adds to the batch that discards dead letters which tables they belong to. The workflow need

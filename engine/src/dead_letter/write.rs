@@ -44,28 +44,10 @@ impl DeadLetterQueue {
 
 /// Writes dead letters, retrying while disk space is exhausted. Nothing is acknowledged in the
 /// meantime.
+///
+/// Records the entries in the ledger of their buffer, and adds operations to the write of each range
+/// of them.
 pub(crate) async fn store_dead_letters(
-    dead_letters: &DeadLetterQueue,
-    entries: &[DeadLetterEntry],
-    status: &WorkflowStatusReporter,
-    metrics: &EngineMetrics,
-    workflow: &Text,
-) -> Result<(), StopReason> {
-    store_dead_letters_with(
-        dead_letters,
-        entries,
-        status,
-        metrics,
-        workflow,
-        None,
-        |_, _| {},
-    )
-    .await
-}
-
-/// Like [`store_dead_letters`], but records the entries in the ledger of their buffer, and adds
-/// operations to the write of each range of them.
-pub(crate) async fn store_dead_letters_with(
     dead_letters: &DeadLetterQueue,
     entries: &[DeadLetterEntry],
     status: &WorkflowStatusReporter,

@@ -1,10 +1,9 @@
 //! Adaptive batch sizing: shrinks batches when a sink responds slowly, and grows them when it
 //! recovers.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
+
+use crate::primitives::mutex::Mutex;
 
 /// Target upper bound on write latency. Most sinks time out after 10 to 30 s, and part of the batch
 /// is then written twice. This is far above the normal latency of a full batch, so a healthy sink
@@ -53,12 +52,12 @@ impl AdaptiveBatchSize {
     }
 
     pub(super) fn current(&self) -> usize {
-        self.lock().current
+        self.state.lock().current
     }
 
     /// Records the latency of a batch.
     pub(super) fn record_latency(&self, messages: usize, elapsed: Duration) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if let Some((slow_messages, slow_latency)) = state.last_slow_batch.take()
             && messages <= slow_messages
             && elapsed > slow_latency.mul_f64(0.75)
@@ -84,20 +83,16 @@ impl AdaptiveBatchSize {
 
     /// Records that the sink rejected a whole batch.
     pub(super) fn record_rejection(&self, messages: usize) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.halve(messages);
         state.probation = 2 * messages;
     }
 
     /// Records that the sink is unreachable.
     pub(super) fn record_outage(&self) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.current = state.current.min(self.max.div_ceil(OUTAGE_DIVISOR));
         state.last_slow_batch = None;
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BatchSizeState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -8,13 +8,17 @@ use hermod_sdk::{
 use tokio::time::Instant;
 
 use super::{
+    SinkDelivery,
     block_queue::BlockQueue,
     dispatcher::{CHUNK_LIMIT, SinkFeed, SinkWork, TransactionBoundaries},
     input::WriterInput,
-    pending_batch::{BatchBoundary, boundary_between, is_within_message, split_index},
+    pending_batch::{boundary_between, is_within_message, split_index},
 };
 use crate::{
-    buffer::LostRange, plan::DeliveryPlan, primitives::stop::StopReason, storage::source_position,
+    buffer::{LostRange, progress::ProgressMark},
+    plan::DeliveryPlan,
+    primitives::stop::StopReason,
+    storage::source_position,
 };
 
 /// How long messages wait behind an unrelated transaction that makes no progress, for example
@@ -36,7 +40,7 @@ pub(super) struct SinkBatcher {
     // Total size of the pending records.
     bytes: usize,
     // The boundary after all pending records.
-    boundary: BatchBoundary,
+    boundary: ProgressMark,
     // Whether the cursor may advance past messages that produced no record.
     can_advance: bool,
     // Transaction boundaries among the pending records, including any transaction that is still
@@ -54,7 +58,7 @@ pub(super) struct SinkBatcher {
 pub(super) enum DeliveryAction {
     /// Write these records, keeping transactions intact. May be empty if everything was filtered
     /// out.
-    Write(Vec<SinkRecord>, BatchBoundary, TransactionBoundaries),
+    Write(Vec<SinkRecord>, ProgressMark, TransactionBoundaries),
     /// Offer this block and those after it to the sink, then either confirm or expand it.
     Block(Box<SinkRecord>),
     /// Advance past messages lost to log corruption.
@@ -64,7 +68,13 @@ pub(super) enum DeliveryAction {
 }
 
 impl SinkBatcher {
-    pub(super) fn new(
+    pub(super) fn for_sink(delivery: &SinkDelivery, feed: WriterInput) -> Self {
+        let factory = &delivery.target.factory;
+        let partial = factory.spec().partial;
+        Self::new(feed, &delivery.plan, partial, factory.terms())
+    }
+
+    fn new(
         feed: WriterInput,
         plan: &DeliveryPlan,
         partial: bool,
@@ -80,7 +90,7 @@ impl SinkBatcher {
             unique_by,
             pending: Vec::new(),
             bytes: 0,
-            boundary: BatchBoundary::default(),
+            boundary: ProgressMark::default(),
             can_advance: false,
             transactions: TransactionBoundaries::default(),
             last_progress: Instant::now(),
@@ -106,7 +116,7 @@ impl SinkBatcher {
     pub(super) fn restart(&mut self, cursor: u64) {
         self.pending.clear();
         self.bytes = 0;
-        self.boundary = BatchBoundary::default();
+        self.boundary = ProgressMark::default();
         self.can_advance = false;
         self.transactions = TransactionBoundaries::default();
         self.lost = None;
@@ -182,7 +192,7 @@ impl SinkBatcher {
     }
 
     /// Returns the boundary before the block on offer.
-    pub(super) fn boundary(&self) -> &BatchBoundary {
+    pub(super) fn boundary(&self) -> &ProgressMark {
         &self.boundary
     }
 
@@ -210,7 +220,7 @@ impl SinkBatcher {
     }
 
     /// Moves past the block on offer and those that were written with it.
-    pub(super) fn confirm_blocks(&mut self, boundary: BatchBoundary) {
+    pub(super) fn confirm_blocks(&mut self, boundary: ProgressMark) {
         self.boundary = boundary;
         self.blocks.remove_first();
     }
@@ -284,7 +294,7 @@ impl SinkBatcher {
         }
     }
 
-    fn take_batch(&mut self) -> (Vec<SinkRecord>, BatchBoundary) {
+    fn take_batch(&mut self) -> (Vec<SinkRecord>, ProgressMark) {
         let fits = self.pending.len() <= self.messages_max && self.bytes <= self.bytes_max;
         let split_at = if self.unique_by.is_none() && !self.transactions.is_empty() {
             self.transaction_split_index(fits && self.transactions.open_start().is_none())

@@ -7,13 +7,12 @@ use hermod_sdk::{Batch, BlockStream, SinkRecord};
 use tokio::time::Instant;
 
 use super::{
-    SinkDelivery,
-    batcher::SinkBatcher,
-    block_preloads::LoadedRun,
-    block_writer::needs_rows,
-    pending_batch::{BatchBoundary, PendingBatch},
+    SinkDelivery, batcher::SinkBatcher, block_preloads::LoadedRun, block_writer::needs_rows,
+    pending_batch::PendingBatch,
 };
-use crate::{primitives::stop::StopReason, storage::source_position};
+use crate::{
+    buffer::progress::ProgressMark, primitives::stop::StopReason, storage::source_position,
+};
 
 /// I9: maximum number of blocks per write.
 pub(super) const WINDOW_MAX: usize = 256;
@@ -85,7 +84,7 @@ pub(super) struct BufferedBlockStream<'a> {
     block_wait: Duration,
     /// The number of blocks that the sink has received, and the boundary after them.
     pub(super) blocks: usize,
-    pub(super) boundary: BatchBoundary,
+    pub(super) boundary: ProgressMark,
     /// Whether a read has not finished, which may have dropped a block.
     pub(super) is_interrupted: bool,
     pub(super) failure: Option<StopReason>,

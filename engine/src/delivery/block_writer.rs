@@ -13,7 +13,7 @@ use super::{
     block_stream::{BlockWindow, BufferedBlockStream},
     committed::CommittedFilter,
 };
-use crate::{buffer::progress::ProgressMark, primitives::stop::StopReason};
+use crate::primitives::stop::StopReason;
 
 #[derive(Default)]
 pub(super) struct BlockWriter {
@@ -75,11 +75,7 @@ impl BlockWriter {
             window.record(blocks, elapsed);
 
             // I3: the sink has confirmed every row.
-            let mark = ProgressMark {
-                next: boundary.next,
-                position: boundary.position.clone(),
-            };
-            delivery.progress.advance(delivery.index, mark);
+            delivery.progress.advance(delivery.index, boundary.clone());
             if is_interrupted {
                 batcher.reread_from(boundary.next);
             }

@@ -4,19 +4,17 @@
 //! There is no explicit "open" flag. The state is derived from the outcomes and times of writes, so
 //! it can neither get stuck nor be lost.
 
-use std::{
-    collections::VecDeque,
-    pin::pin,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::VecDeque, pin::pin, time::Duration};
 
 use tokio::{
     sync::Notify,
     time::{Instant, sleep, sleep_until},
 };
 
-use crate::{observe::flow::BreakerState, primitives::backoff::Backoff};
+use crate::{
+    observe::flow::BreakerState,
+    primitives::{backoff::Backoff, mutex::Mutex},
+};
 
 /// Number of consecutive failures that opens the breaker.
 const CONSECUTIVE_FAILURES_MAX: u32 = 5;
@@ -64,7 +62,7 @@ pub(super) struct BreakerProbePermit<'a>(&'a CircuitBreaker);
 
 impl Drop for BreakerProbePermit<'_> {
     fn drop(&mut self) {
-        self.0.lock().is_probing = false;
+        self.0.history.lock().is_probing = false;
         self.0.probe_finished.notify_waiters();
     }
 }
@@ -85,7 +83,7 @@ impl CircuitBreaker {
     }
 
     pub(super) fn state(&self) -> BreakerState {
-        match self.lock().pause {
+        match self.history.lock().pause {
             None => BreakerState::Closed,
             Some(pause) if pause.ends_at > Instant::now() => BreakerState::Open,
             Some(_) => BreakerState::HalfOpen,
@@ -99,7 +97,7 @@ impl CircuitBreaker {
             let mut probe_finished = pin!(self.probe_finished.notified());
             probe_finished.as_mut().enable();
             let pause_end = {
-                let mut history = self.lock();
+                let mut history = self.history.lock();
                 let pause = history.pause?;
                 let has_elapsed = pause.ends_at <= Instant::now();
                 if has_elapsed && !history.is_probing {
@@ -121,7 +119,7 @@ impl CircuitBreaker {
     /// Records that the sink rejected messages for their content. That neither closes nor reopens
     /// the breaker: a gateway can reject a request while the service behind it is down.
     pub(super) fn record_data_error(&self) {
-        let mut history = self.lock();
+        let mut history = self.history.lock();
         if history.pause.is_none() {
             history.record(false);
             history.consecutive_failures = 0;
@@ -130,7 +128,7 @@ impl CircuitBreaker {
 
     /// Records that the sink accepted messages in a write started at the given time.
     pub(super) fn record_success(&self, started: Instant) {
-        let mut history = self.lock();
+        let mut history = self.history.lock();
         history.record(false);
         history.consecutive_failures = 0;
         // A response to a write from before the outage does not close the breaker.
@@ -149,7 +147,7 @@ impl CircuitBreaker {
     /// Records the failure of an operation started at the given time, and returns whether the
     /// breaker is open. The pause lasts at least `wait`, or exactly `wait` if `is_exact` is set.
     pub(super) fn record_failure(&self, started: Instant, wait: Duration, is_exact: bool) -> bool {
-        let mut history = self.lock();
+        let mut history = self.history.lock();
         history.record(true);
         if history
             .pause
@@ -176,7 +174,7 @@ impl CircuitBreaker {
 
     /// Ends the pause, so that the next write probes the sink.
     pub(super) fn retry_now(&self) {
-        if let Some(pause) = &mut self.lock().pause {
+        if let Some(pause) = &mut self.history.lock().pause {
             pause.ends_at = Instant::now();
         }
         self.probe_finished.notify_waiters();
@@ -184,15 +182,11 @@ impl CircuitBreaker {
 
     /// Waits after a failure: until the pause ends if the breaker is open, otherwise for `wait`.
     pub(super) async fn wait_after_failure(&self, wait: Duration) {
-        let pause = self.lock().pause;
+        let pause = self.history.lock().pause;
         match pause {
             Some(pause) => sleep_until(pause.ends_at).await,
             None => sleep(wait).await,
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BreakerHistory> {
-        self.history.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

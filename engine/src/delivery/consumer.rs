@@ -8,7 +8,6 @@ use super::{
     keyed::{KeyedDelivery, KeyedSetup},
     read_ahead::FeedReadAhead,
     sequential::SequentialWriter,
-    skipping::BacklogSkipper,
 };
 use crate::{buffer::parking::ParkingLot, plan::SinkOptions, primitives::stop::StopReason};
 
@@ -31,18 +30,16 @@ impl FeedConsumer {
     ) -> Result<(), StopReason> {
         match self {
             Self::Single(delivery, mut lot) => {
-                let skipper = BacklogSkipper {
-                    delivery: &delivery,
-                    feed: &mut feed,
-                    lot: lot.as_deref_mut(),
-                };
                 let start = async {
                     if !may_start(&delivery, false, responds).await {
                         return Ok(None);
                     }
                     delivery.open().await
                 };
-                let Some(sink) = skipper.during(start).await? else {
+                let opened = delivery
+                    .skip_during(&mut feed, lot.as_deref_mut(), start)
+                    .await?;
+                let Some(sink) = opened else {
                     return Ok(());
                 };
                 SequentialWriter::new(&delivery)
@@ -51,18 +48,16 @@ impl FeedConsumer {
             }
             Self::Keyed(delivery, mut setup, options) => {
                 let requests_max = setup.requests_max;
-                let skipper = BacklogSkipper {
-                    delivery: &delivery,
-                    feed: &mut feed,
-                    lot: setup.lot.as_mut(),
-                };
                 let start = async {
                     if !may_start(&delivery, true, responds).await {
                         return Ok(None);
                     }
                     KeyedDelivery::open_writers(&delivery, requests_max).await
                 };
-                let Some(writers) = skipper.during(start).await? else {
+                let opened = delivery
+                    .skip_during(&mut feed, setup.lot.as_mut(), start)
+                    .await?;
+                let Some(writers) = opened else {
                     return Ok(());
                 };
                 Box::pin(KeyedDelivery::new(delivery, *setup, &options, writers).run(feed)).await

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     buffer::{LostRange, WorkflowBuffer, progress::DeliveryProgress},
-    dead_letter::{DeadLetterEntry, DeadLetterOrigin, DeadLetterQueue, store_dead_letters_with},
+    dead_letter::{DeadLetterEntry, DeadLetterOrigin, DeadLetterQueue, store_dead_letters},
     primitives::{clock, stop::StopReason},
     storage::resend_mark::ResendMark,
 };
@@ -187,7 +187,7 @@ impl SinkDeadLetters {
         }
         self.tables.track_dead_letters(&entries);
         // I3: the cursor passes these only after they are durable.
-        store_dead_letters_with(
+        store_dead_letters(
             dead_letters,
             &entries,
             &self.reporter.status,

@@ -1,16 +1,12 @@
 //! Counts and logs the messages that a sink drops as duplicates.
 
-use std::{
-    collections::HashSet,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use hermod_sdk::{SinkRecord, Text};
 use prometheus::IntCounter;
 use tokio::time::Instant;
 
-use crate::buffer::outcomes::OutcomeLedger;
+use crate::{buffer::outcomes::OutcomeLedger, primitives::mutex::Mutex};
 
 /// Minimum time between two log lines of one sink.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -34,10 +30,7 @@ impl DuplicateTally {
             return;
         };
         self.total.inc_by(ids.len() as u64);
-        let mut logged_at = self
-            .logged_at
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut logged_at = self.logged_at.lock();
         if logged_at.is_none_or(|time| time.elapsed() >= LOG_INTERVAL) {
             *logged_at = Some(Instant::now());
             tracing::info!(

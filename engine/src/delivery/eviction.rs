@@ -3,10 +3,9 @@
 //! The writer offers the messages of its failing write. Once an operator asks, it bisects them
 //! without backing off, and dead-letters the first that fails by itself.
 
-use std::{
-    ops::RangeInclusive,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::ops::RangeInclusive;
+
+use crate::primitives::mutex::Mutex;
 
 #[derive(Debug, Default)]
 pub(super) struct Eviction(Mutex<EvictionState>);
@@ -20,20 +19,20 @@ struct EvictionState {
 impl Eviction {
     /// Sets or clears the sequence numbers of the failing write.
     pub(super) fn offer(&self, seqs: Option<RangeInclusive<u64>>) {
-        self.lock().offered = seqs;
+        self.0.lock().offered = seqs;
     }
 
     pub(super) fn blocking_seq(&self) -> Option<u64> {
-        self.lock().offered.as_ref().map(|seqs| *seqs.start())
+        self.0.lock().offered.as_ref().map(|seqs| *seqs.start())
     }
 
     pub(super) fn requested_seq(&self) -> Option<u64> {
-        self.lock().requested.as_ref().map(|seqs| *seqs.start())
+        self.0.lock().requested.as_ref().map(|seqs| *seqs.start())
     }
 
     /// Accepts the offer, if there is one and it starts at `seq`.
     pub(super) fn request(&self, seq: Option<u64>) -> bool {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         let offered = state.offered.as_ref();
         let is_accepted = offered.is_some_and(|seqs| seq.is_none_or(|seq| seq == *seqs.start()));
         if is_accepted {
@@ -44,7 +43,8 @@ impl Eviction {
 
     /// Returns whether an operator's request covers a message.
     pub(super) fn is_requested(&self, seq: u64) -> bool {
-        self.lock()
+        self.0
+            .lock()
             .requested
             .as_ref()
             .is_some_and(|seqs| seqs.contains(&seq))
@@ -52,11 +52,7 @@ impl Eviction {
 
     /// Ends the request, and returns the dead letter's reason.
     pub(super) fn complete(&self, error: &str) -> String {
-        *self.lock() = EvictionState::default();
+        *self.0.lock() = EvictionState::default();
         format!("an operator gave up on this message: {error}")
-    }
-
-    fn lock(&self) -> MutexGuard<'_, EvictionState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,29 +1,30 @@
 //! Flow control for a sink: whether it is written to, and with what batch size.
+//!
+//! It includes the manual controls: pause, retry now, and skip the backlog.
 
 use std::{
     sync::{
-        Mutex, MutexGuard, OnceLock, PoisonError,
-        atomic::{AtomicU32, Ordering::Relaxed},
+        MutexGuard, OnceLock,
+        atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
 };
 
 use tokio::{
-    sync::{mpsc, oneshot, watch},
+    sync::{Notify, mpsc, oneshot, watch},
     time::Instant,
 };
 
 use super::{
     batch_size::AdaptiveBatchSize,
     breaker::{BreakerProbePermit, CircuitBreaker},
-    controls::SinkControls,
     eviction::Eviction,
     queue_calls::{QueueCall, QueueError, QueueRequest, QueueResponse},
 };
 use crate::{
     observe::flow::{BreakerState, QueueDepth, SinkFlow},
     plan::{DeliveryPlan, OnOutage},
-    primitives::clock,
+    primitives::{clock, mutex::Mutex},
 };
 
 /// With `on_outage: dead_letter`, a service that responds is taken to be down only once this many
@@ -37,7 +38,14 @@ pub(crate) struct FlowControl {
     batch_size: AdaptiveBatchSize,
     /// Whether messages wait for the whole duration of an outage.
     waits_for_recovery: bool,
-    controls: SinkControls,
+    paused: watch::Sender<bool>,
+    /// Whether the sink can no longer be resumed.
+    is_halted: AtomicBool,
+    /// All messages below this sequence number are skipped.
+    skip_until: AtomicU64,
+    retry_requested: Notify,
+    /// Counts the requests to retry, and is also notified when the sink is paused, resumed or skipped.
+    changes: watch::Sender<u64>,
     pub(super) eviction: Eviction,
     /// The same for a message that is stuck at a step before the sink.
     pub(super) step_eviction: Eviction,
@@ -65,7 +73,11 @@ impl FlowControl {
             breaker: CircuitBreaker::new(plan.retry.interval_max()),
             batch_size: AdaptiveBatchSize::new(plan.batch.messages),
             waits_for_recovery: plan.on_outage == OnOutage::Wait,
-            controls: SinkControls::default(),
+            paused: watch::Sender::default(),
+            is_halted: AtomicBool::default(),
+            skip_until: AtomicU64::default(),
+            retry_requested: Notify::new(),
+            changes: watch::Sender::default(),
             eviction: Eviction::default(),
             step_eviction: Eviction::default(),
             exhausted: AtomicU32::default(),
@@ -79,8 +91,7 @@ impl FlowControl {
     pub(crate) fn snapshot(&self, parked: u64) -> SinkFlow {
         let mut keyed = self.keyed().clone();
         if let Some(depth) = &mut keyed.queue {
-            (depth.dropped, depth.dropped_ms) =
-                *self.drops.lock().unwrap_or_else(PoisonError::into_inner);
+            (depth.dropped, depth.dropped_ms) = *self.drops.lock();
         }
 
         SinkFlow {
@@ -94,13 +105,13 @@ impl FlowControl {
             bottleneck: keyed.bottleneck,
             queue: keyed.queue,
             batch_messages: self.batch_size.current(),
-            is_paused: self.controls.is_paused(),
+            is_paused: self.is_paused(),
             ..SinkFlow::default()
         }
     }
 
     pub(crate) fn record_drop(&self, messages: u64) {
-        let mut drops = self.drops.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut drops = self.drops.lock();
         *drops = (drops.0 + messages, Some(clock::now_ms().cast_unsigned()));
     }
 
@@ -125,16 +136,16 @@ impl FlowControl {
     }
 
     pub(super) fn keyed(&self) -> MutexGuard<'_, KeyedFlow> {
-        self.keyed.lock().unwrap_or_else(PoisonError::into_inner)
+        self.keyed.lock()
     }
 
     /// Returns a receiver that changes with every control, and counts the requests to retry.
     pub(super) fn watch_controls(&self) -> watch::Receiver<u64> {
-        self.controls.subscribe()
+        self.changes.subscribe()
     }
 
     pub(crate) fn is_paused(&self) -> bool {
-        self.controls.is_paused()
+        *self.paused.borrow()
     }
 
     /// Asks for the blocking message to be dead-lettered. Returns whether there is one.
@@ -155,34 +166,49 @@ impl FlowControl {
 
     /// Pauses or resumes the sink.
     pub(crate) fn set_paused(&self, is_paused: bool) {
-        self.controls.set_paused(is_paused);
+        self.paused
+            .send_modify(|paused| *paused = is_paused || self.is_halted.load(Relaxed));
+        self.changes.send_modify(|_| {});
     }
 
     /// Pauses the sink for the rest of this run.
     pub(crate) fn halt(&self) {
-        self.controls.halt();
+        self.is_halted.store(true, Relaxed);
+        self.set_paused(true);
+    }
+
+    /// Waits until the sink is not paused.
+    async fn wait_until_resumed(&self) {
+        let mut paused = self.paused.subscribe();
+        // The sender lives as long as `self`.
+        drop(paused.wait_for(|is_paused| !is_paused).await);
     }
 
     /// Retries an unreachable sink immediately.
     pub(crate) fn retry_now(&self) {
         self.breaker.retry_now();
-        self.controls.retry_now();
+        // Wakes all writers that are waiting for the sink to recover.
+        self.retry_requested.notify_waiters();
+        self.changes.send_modify(|retries| *retries += 1);
     }
 
     /// Skips all messages below `until`, immediately even if the sink is unreachable.
     pub(crate) fn skip(&self, until: u64) {
-        self.controls.skip(until);
+        self.skip_until.fetch_max(until, Relaxed);
+        self.changes.send_modify(|_| {});
         self.retry_now();
     }
 
     /// Returns the sequence number below which all messages are skipped.
     pub(super) fn skip_until(&self) -> u64 {
-        self.controls.skip_until()
+        self.skip_until.load(Relaxed)
     }
 
     /// Waits until a message is skipped.
     pub(super) async fn wait_until_skipped(&self, seq: u64) {
-        self.controls.wait_until_skipped(seq).await;
+        let mut changes = self.changes.subscribe();
+        // The sender lives as long as `self`.
+        drop(changes.wait_for(|_| seq < self.skip_until()).await);
     }
 
     /// Returns the current maximum number of messages per batch.
@@ -194,7 +220,7 @@ impl FlowControl {
     /// probe, returns the permit and the number of messages to probe with.
     pub(super) async fn admit(&self, first_seq: u64) -> Option<(BreakerProbePermit<'_>, usize)> {
         let admission = async {
-            self.controls.wait_until_resumed().await;
+            self.wait_until_resumed().await;
             self.breaker.admit().await
         };
         let probe = tokio::select! {
@@ -253,7 +279,7 @@ impl FlowControl {
         }
         tokio::select! {
             () = self.breaker.wait_after_failure(wait) => {}
-            () = self.controls.wait_for_retry_request() => {}
+            () = self.retry_requested.notified() => {}
         }
     }
 }

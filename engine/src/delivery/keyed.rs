@@ -407,7 +407,7 @@ impl KeyedDelivery {
             next: work.next,
             position: work.position,
         };
-        if let Some(reason) = self.delivery.stops.cut(&mut records) {
+        if let Some(reason) = self.delivery.cut_at_stop(&mut records) {
             self.input = FeedState::Ended(Err(reason));
             until = ProgressMark::default();
         }

@@ -13,6 +13,7 @@ use crate::{
 };
 
 /// The connector that a sink writes through.
+#[derive(Clone)]
 pub(super) struct SinkTarget {
     pub(super) factory: Arc<dyn SinkFactory>,
     pub(super) context: SinkContext,
@@ -20,17 +21,8 @@ pub(super) struct SinkTarget {
 }
 
 impl SinkTarget {
-    async fn open(&self) -> Result<Box<dyn Sink>, ConnectorError> {
-        let sink = self
-            .factory
-            .open_in(self.context.clone(), &self.host)
-            .await?;
-        Ok(ReauthenticatingSink::wrap(
-            sink,
-            &self.factory,
-            &self.context,
-            &self.host,
-        ))
+    pub(super) async fn open(&self) -> Result<Box<dyn Sink>, ConnectorError> {
+        self.factory.open_in(self.context.clone(), &self.host).await
     }
 }
 
@@ -95,7 +87,7 @@ impl SinkDelivery {
             let attempt = async {
                 let started = Instant::now();
                 match self.target.open().await {
-                    Ok(sink) => Ok(Some(sink)),
+                    Ok(sink) => Ok(Some(ReauthenticatingSink::wrap(sink, &self.target))),
                     Err(error) => self
                         .back_off(&error, "open", started, &mut backoff)
                         .await

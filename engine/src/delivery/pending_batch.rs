@@ -1,23 +1,17 @@
 //! A batch in delivery: records that are written together, and the point to which the cursor may
 //! then advance.
 
-use hermod_sdk::{Batch, BatchToken, Message, Position, SinkRecord, Text};
+use hermod_sdk::{Batch, BatchToken, Message, SinkRecord, Text};
 
 use super::dispatcher::TransactionBoundaries;
 use crate::{buffer::progress::ProgressMark, storage::source_position};
-
-/// The point to which the cursor may advance once all earlier messages are settled.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct BatchBoundary {
-    pub(super) next: u64,
-    pub(super) position: Option<Position>,
-}
 
 pub(super) struct PendingBatch {
     records: Vec<SinkRecord>,
     // The `rejections` and the `tag` of each record.
     notes: Vec<(u32, u32)>,
-    boundary: BatchBoundary,
+    /// The point to which the cursor may advance once all earlier messages are settled.
+    boundary: ProgressMark,
     transactions: TransactionBoundaries,
     /// Whether this was split from a batch that keeps crashing the process.
     is_isolated: bool,
@@ -32,7 +26,7 @@ pub(super) struct PendingRecord {
 }
 
 impl PendingBatch {
-    pub(super) fn new(records: Vec<SinkRecord>, boundary: BatchBoundary) -> Self {
+    pub(super) fn new(records: Vec<SinkRecord>, boundary: ProgressMark) -> Self {
         let notes = vec![(0, 0); records.len()];
         Self {
             records,
@@ -102,10 +96,7 @@ impl PendingBatch {
     }
 
     pub(super) fn mark(&self) -> ProgressMark {
-        ProgressMark {
-            next: self.boundary.next,
-            position: self.boundary.position.clone(),
-        }
+        self.boundary.clone()
     }
 
     /// Moves the records into a sink batch. [`PendingBatch::restore`] restores them.
@@ -208,27 +199,18 @@ impl PendingBatch {
         let second = Self {
             records: self.records.split_off(index),
             notes: self.notes.split_off(index),
-            boundary: self.boundary,
+            boundary: std::mem::take(&mut self.boundary),
             transactions: self.transactions.clone(),
             is_isolated: self.is_isolated,
         };
-        let boundary = boundary_after(&self.records);
-        (
-            Self {
-                records: self.records,
-                notes: self.notes,
-                boundary,
-                transactions: self.transactions,
-                is_isolated: self.is_isolated,
-            },
-            second,
-        )
+        self.boundary = boundary_after(&self.records);
+        (self, second)
     }
 }
 
 /// Returns the boundary after the last record.
-pub(super) fn boundary_after(records: &[SinkRecord]) -> BatchBoundary {
-    BatchBoundary {
+pub(super) fn boundary_after(records: &[SinkRecord]) -> ProgressMark {
+    ProgressMark {
         next: records.last().map_or(0, |record| record.seq + 1),
         position: source_position::after_all(
             records
@@ -241,7 +223,7 @@ pub(super) fn boundary_after(records: &[SinkRecord]) -> BatchBoundary {
 /// Returns the boundary between the written records and the rest. If a message's records were
 /// split, the boundary precedes that message, so that the cursor passes it only with its last
 /// record (I3).
-pub(super) fn boundary_between(records: &[SinkRecord], rest: &[SinkRecord]) -> BatchBoundary {
+pub(super) fn boundary_between(records: &[SinkRecord], rest: &[SinkRecord]) -> ProgressMark {
     let (Some(last), Some(next)) = (records.last(), rest.first()) else {
         return boundary_after(records);
     };
@@ -249,7 +231,7 @@ pub(super) fn boundary_between(records: &[SinkRecord], rest: &[SinkRecord]) -> B
         return boundary_after(records);
     }
     let complete_len = records.partition_point(|record| record.seq < next.seq);
-    BatchBoundary {
+    ProgressMark {
         next: next.seq,
         ..boundary_after(&records[..complete_len])
     }
@@ -292,7 +274,7 @@ mod tests {
 
     #[test]
     fn probe_batch_does_not_split_transactions() {
-        let end = || BatchBoundary {
+        let end = || ProgressMark {
             next: 10,
             position: None,
         };
@@ -323,7 +305,7 @@ mod tests {
 
     #[test]
     fn bisect_keeps_records_of_one_message_together() {
-        let end = BatchBoundary {
+        let end = ProgressMark {
             next: 10,
             position: None,
         };

@@ -1,11 +1,11 @@
 //! The source positions that a sink commits together with its messages.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use hermod_sdk::{BatchToken, Position, Sink, SinkFactory, SourceFactory};
 
 use super::committed::CommittedFilter;
-use crate::storage::source_position;
+use crate::{primitives::mutex::Mutex, storage::source_position};
 
 /// How far a sink has come in its source.
 pub(super) struct SinkPositions {
@@ -45,7 +45,7 @@ impl SinkPositions {
     /// Records a position that the sink has reached.
     pub(super) fn record(&self, position: Option<&Position>) {
         if let Some(position) = position.filter(|position| !position.is_unpartitioned()) {
-            source_position::merge(&mut self.partitions(), position);
+            source_position::merge(&mut self.partitions.lock(), position);
         }
     }
 
@@ -55,18 +55,12 @@ impl SinkPositions {
         if let Some(position) = &token.position
             && !position.is_unpartitioned()
         {
-            let mut merged = self.partitions().clone();
+            let mut merged = self.partitions.lock().clone();
             source_position::merge(&mut merged, position);
             token.position = merged;
         }
         if let Some(position) = &mut token.position {
             position.remove_details();
         }
-    }
-
-    fn partitions(&self) -> MutexGuard<'_, Option<Position>> {
-        self.partitions
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,12 +1,11 @@
 //! Rate limiting for sinks.
 
-use std::{
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
 use prometheus::Counter;
 use tokio::time::{Instant, sleep_until};
+
+use crate::primitives::mutex::Mutex;
 
 /// Limits the number of messages per second written to a sink.
 pub(super) struct SinkRateLimiter {
@@ -31,7 +30,7 @@ impl SinkRateLimiter {
     pub(super) async fn wait(&self, messages: usize) {
         let now = Instant::now();
         let start_at = {
-            let mut next = self.next.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut next = self.next.lock();
             let start_at = (*next).max(now);
             *next = start_at + self.per_message * u32::try_from(messages).unwrap_or(u32::MAX);
             start_at

@@ -1,13 +1,12 @@
 //! Reopens a sink after an authentication failure, so that `${file:…}` secrets are read again.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 use hermod_sdk::{
     Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, ErrorPolicy,
-    Message, Sink, SinkContext, SinkFactory, SinkHost, SinkWriteResult, TableNotice, TargetRowId,
-    internal::BlockPreload,
+    Message, Sink, SinkWriteResult, TableNotice, TargetRowId, internal::BlockPreload,
 };
+
+use super::open::SinkTarget;
 
 /// Kind of a sink that an embedding application passes as an object. Such a sink cannot be
 /// reopened.
@@ -17,9 +16,7 @@ pub const OBJECT_SINK_KIND: &str = "embedded";
 /// call fails, so backoff, the circuit breaker and `on_outage` apply as for any write.
 pub(super) struct ReauthenticatingSink {
     sink: Option<Box<dyn Sink>>,
-    factory: Arc<dyn SinkFactory>,
-    context: SinkContext,
-    host: SinkHost,
+    target: SinkTarget,
     has_auth_failed: bool,
     /// I3: a sink with unconfirmed messages is not replaced here. The sink writer reopens it and
     /// resends them.
@@ -27,20 +24,13 @@ pub(super) struct ReauthenticatingSink {
 }
 
 impl ReauthenticatingSink {
-    pub(super) fn wrap(
-        sink: Box<dyn Sink>,
-        factory: &Arc<dyn SinkFactory>,
-        context: &SinkContext,
-        host: &SinkHost,
-    ) -> Box<dyn Sink> {
-        if factory.spec().kind == OBJECT_SINK_KIND {
+    pub(super) fn wrap(sink: Box<dyn Sink>, target: &SinkTarget) -> Box<dyn Sink> {
+        if target.factory.spec().kind == OBJECT_SINK_KIND {
             return sink;
         }
         Box::new(Self {
             sink: Some(sink),
-            factory: factory.clone(),
-            context: context.clone(),
-            host: host.clone(),
+            target: target.clone(),
             has_auth_failed: false,
             has_unconfirmed: false,
         })
@@ -57,7 +47,7 @@ impl ReauthenticatingSink {
         let sink = if let Some(sink) = self.sink.take() {
             sink
         } else {
-            let opened = self.factory.open_in(self.context.clone(), &self.host).await;
+            let opened = self.target.open().await;
             opened.map_err(|error| match error.kind().policy() {
                 // A malformed secret, for example, is not the fault of the messages.
                 ErrorPolicy::DeadLetter => {
@@ -80,7 +70,8 @@ impl ReauthenticatingSink {
 impl Sink for ReauthenticatingSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let result = self.current().await?.write(batch).await;
-        self.has_unconfirmed |= result.is_ok() && self.factory.terms().confirms_later.is_some();
+        self.has_unconfirmed |=
+            result.is_ok() && self.target.factory.terms().confirms_later.is_some();
         self.observe(result)
     }
 

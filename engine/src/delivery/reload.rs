@@ -257,7 +257,7 @@ impl ParkedEvaluator<'_> {
         let delivery = self.delivery;
         let mut records =
             run_steps(delivery.steps.out_of_turn(), delivery.index, inputs, true).await?;
-        if let Some(reason) = delivery.stops.cut(&mut records) {
+        if let Some(reason) = delivery.cut_at_stop(&mut records) {
             return Err(reason);
         }
 

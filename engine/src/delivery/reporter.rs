@@ -13,6 +13,7 @@ use super::{
     DeliverySetup,
     duplicates::{self, DuplicateTally},
     pending_batch::PendingBatch,
+    write::written_messages,
 };
 use crate::{
     buffer::progress::DeliveryProgress,
@@ -154,8 +155,10 @@ impl SinkReporter {
         result: &SinkWriteResult,
         started: Instant,
     ) {
-        self.status
-            .count_delivered_events(self.index, written_events(batch.records(), result));
+        let events = written_messages(batch.records(), result)
+            .filter(|message| message.table_event().is_some())
+            .count();
+        self.status.count_delivered_events(self.index, events);
         self.trace(batch, result, started);
     }
 
@@ -185,19 +188,4 @@ impl SinkReporter {
             }
         }
     }
-}
-
-/// Returns how many of the records that a sink has written are table events.
-fn written_events(records: &[SinkRecord], result: &SinkWriteResult) -> usize {
-    records
-        .iter()
-        .enumerate()
-        .filter(|(_, record)| record.message.table_event().is_some())
-        .filter(|(index, _)| match result {
-            SinkWriteResult::All => true,
-            SinkWriteResult::Each(outcomes) => {
-                outcomes.get(*index) == Some(&RecordOutcome::Written)
-            }
-        })
-        .count()
 }

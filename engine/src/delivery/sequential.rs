@@ -11,7 +11,6 @@ use super::{
     input::WriterInput,
     parked::ParkedBacklog,
     pending_batch::{self, PendingBatch},
-    skipping::BacklogSkipper,
     unconfirmed::UnconfirmedWrites,
     writer::{BatchWriteEnd, BatchWriter},
 };
@@ -44,10 +43,8 @@ impl<'a> SequentialWriter<'a> {
     ) -> Result<(), StopReason> {
         let delivery = self.delivery;
         let mut parked = lot.map(ParkedBacklog::new);
-        let capabilities = delivery.target.factory.terms();
-        let partial = delivery.target.factory.spec().partial;
         let is_connector = matches!(feed, WriterInput::Whole(_));
-        let mut batcher = SinkBatcher::new(feed, &delivery.plan, partial, capabilities);
+        let mut batcher = SinkBatcher::for_sink(delivery, feed);
         loop {
             delivery.reporter.set_error(None);
             if is_connector {
@@ -70,15 +67,7 @@ impl<'a> SequentialWriter<'a> {
             batcher.restart(cursors.get(delivery.index).copied().unwrap_or_default());
 
             let reopened = match batcher.feed() {
-                Some(feed) => {
-                    let lot = None;
-                    let skipper = BacklogSkipper {
-                        delivery,
-                        feed,
-                        lot,
-                    };
-                    skipper.during(delivery.open()).await?
-                }
+                Some(feed) => delivery.skip_during(feed, None, delivery.open()).await?,
                 None => delivery.open().await?,
             };
             let Some(reopened) = reopened else {
@@ -98,16 +87,10 @@ impl<'a> SequentialWriter<'a> {
         let Some(parked) = parked else {
             return Ok(true);
         };
-        let factory = &delivery.target.factory;
         self.unconfirmed.set_behind_cursor(true);
 
         while let Some(input) = parked.next(delivery).await? {
-            let mut batcher = SinkBatcher::new(
-                input,
-                &delivery.plan,
-                factory.spec().partial,
-                factory.terms(),
-            );
+            let mut batcher = SinkBatcher::for_sink(delivery, input);
             let is_confirmed = self.write_all(sink, &mut batcher).await?
                 && (!self.unconfirmed.has_pending() || self.unconfirmed.flush(sink).await?);
             if !is_confirmed {
@@ -164,7 +147,7 @@ impl<'a> SequentialWriter<'a> {
                 }
             };
             delivery.drop_skipped_records(&mut records).await?;
-            let stop_reason = delivery.stops.cut(&mut records);
+            let stop_reason = delivery.cut_at_stop(&mut records);
             delivery.tables.screen(&mut records).await?;
             if let Some(stop_reason) = stop_reason {
                 return self

@@ -1,7 +1,7 @@
 //! Passes over the messages that a user chose to skip (I3: deliberate and counted).
 //!
-//! A skip needs no sink (I16). A writer that runs drops the messages itself. Until it has started, a
-//! [`BacklogSkipper`] moves the cursor in its place.
+//! A skip needs no sink (I16). A writer that runs drops the messages itself. Until it has started,
+//! [`SinkDelivery::skip_during`] moves the cursor in its place.
 
 use std::time::Duration;
 
@@ -109,19 +109,13 @@ impl SinkDelivery {
         );
         Ok(())
     }
-}
 
-/// Carries out skips for a sink that has no writer.
-pub(super) struct BacklogSkipper<'a> {
-    pub(super) delivery: &'a SinkDelivery,
-    pub(super) feed: &'a mut SinkFeed,
-    pub(super) lot: Option<&'a mut ParkingLot>,
-}
-
-impl BacklogSkipper<'_> {
-    /// Runs for as long as `wait` does, and then finishes the skip that it has begun.
-    pub(super) async fn during<T>(
-        mut self,
+    /// Carries out skips for a sink that has no writer. Runs for as long as `wait` does, and then
+    /// finishes the skip that it has begun.
+    pub(super) async fn skip_during<T>(
+        &self,
+        feed: &mut SinkFeed,
+        mut lot: Option<&mut ParkingLot>,
         wait: impl Future<Output = Result<T, StopReason>>,
     ) -> Result<T, StopReason> {
         let ended = CancellationToken::new();
@@ -130,7 +124,7 @@ impl BacklogSkipper<'_> {
             wait.await
         };
         let skip = async {
-            let flow = &self.delivery.flow;
+            let flow = &self.flow;
             let mut until = 0;
             loop {
                 tokio::select! {
@@ -138,68 +132,63 @@ impl BacklogSkipper<'_> {
                     () = flow.wait_until_skipped(until) => until = flow.skip_until(),
                     () = ended.cancelled() => return Ok(()),
                 }
-                self.skip_parked(until).await?;
-                self.skip_buffered(until).await?;
+                if let Some(lot) = &mut lot {
+                    self.skip_parked(lot, until).await?;
+                }
+                self.skip_buffered(feed, until).await?;
             }
         };
         tokio::try_join!(wait, Box::pin(skip)).map(|(value, ())| value)
     }
 
-    async fn skip_parked(&mut self, until: u64) -> Result<(), StopReason> {
-        let delivery = self.delivery;
-        let Some(lot) = &mut self.lot else {
-            return Ok(());
-        };
-
+    async fn skip_parked(&self, lot: &mut ParkingLot, until: u64) -> Result<(), StopReason> {
         let keys: Vec<u64> = lot.definitions().map(|(key, _)| key).collect();
         for key in keys {
             while let Some(read) = lot.read(key, PARKED_READ_LIMIT).await? {
                 match read {
-                    ParkedRead::Lost(damage) => delivery.dead_letters.report_lost(&damage).await?,
+                    ParkedRead::Lost(damage) => self.dead_letters.report_lost(&damage).await?,
                     ParkedRead::Records(mut records) => {
                         records.retain(|record| record.seq < until);
                         if records.is_empty() {
                             break;
                         }
                         let parts: Vec<SinkRecord> = records.iter().flat_map(parts_of).collect();
-                        delivery.record_skipped(&parts).await?;
+                        self.record_skipped(&parts).await?;
                         for record in &records {
                             lot.load(key, record, std::iter::empty());
                         }
                     }
                 }
-                lot.publish(&delivery.progress, delivery.index);
+                lot.publish(&self.progress, self.index);
             }
         }
         Ok(())
     }
 
-    async fn skip_buffered(&mut self, until: u64) -> Result<(), StopReason> {
-        let delivery = self.delivery;
-        while delivery.progress.cursors()[delivery.index] < until
-            && let Some(mut work) = self.feed.next().await?
+    async fn skip_buffered(&self, feed: &mut SinkFeed, until: u64) -> Result<(), StopReason> {
+        while self.progress.cursors()[self.index] < until
+            && let Some(mut work) = feed.next().await?
         {
             if let Some(lost) = &work.lost {
                 // I3, I6: the loss is durable before the cursor passes it.
-                delivery.dead_letters.record_lost(lost).await?;
+                self.dead_letters.record_lost(lost).await?;
             }
-            delivery.drop_skipped_records(&mut work.records).await?;
+            self.drop_skipped_records(&mut work.records).await?;
 
             if let Some(first) = work.records.first() {
                 let next = first.seq + 1 - first.message.row_count() as u64;
                 let position = None;
-                self.feed.put_back(work);
-                delivery
-                    .progress
-                    .advance(delivery.index, ProgressMark { next, position });
+                feed.put_back(work);
+                self.progress
+                    .advance(self.index, ProgressMark { next, position });
                 break;
             }
             let mark = ProgressMark {
                 next: work.next,
                 position: work.position,
             };
-            delivery.positions.record(mark.position.as_ref());
-            delivery.progress.advance(delivery.index, mark);
+            self.positions.record(mark.position.as_ref());
+            self.progress.advance(self.index, mark);
         }
         Ok(())
     }

@@ -1,31 +1,14 @@
 //! Handles messages that stop the workflow.
 
-use std::sync::Arc;
+use hermod_sdk::{Message, SinkRecord, TableEvent, TableEventKind};
 
-use hermod_sdk::{Message, SinkRecord, TableEvent, TableEventKind, Text};
-
-use super::tables::SinkTables;
+use super::SinkDelivery;
 use crate::{graph::STOP_REASON, primitives::stop::StopReason};
 
-pub(super) struct StopConditions {
-    id: Text,
-    tables: Arc<SinkTables>,
-    /// Whether table events that the connector cannot apply are skipped.
-    ignores_table_events: bool,
-}
-
-impl StopConditions {
-    pub(super) fn new(id: Text, tables: Arc<SinkTables>, ignores_table_events: bool) -> Self {
-        Self {
-            id,
-            tables,
-            ignores_table_events,
-        }
-    }
-
+impl SinkDelivery {
     /// Cuts the records off before the first that must stop the workflow, and returns the reason:
     /// either a schema violation, or an event after which the target would diverge from the source.
-    pub(super) fn cut(&self, records: &mut Vec<SinkRecord>) -> Option<StopReason> {
+    pub(super) fn cut_at_stop(&self, records: &mut Vec<SinkRecord>) -> Option<StopReason> {
         for record in records.iter_mut() {
             self.adapt_truncate(&mut record.message);
         }

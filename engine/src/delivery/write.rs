@@ -1,7 +1,8 @@
 //! One attempt at a batch, for both ways of writing a sink.
 
 use hermod_sdk::{
-    ConnectorError, ErrorKind, RecordOutcome, RequestFailure, Sink, SinkWriteResult, Text,
+    ConnectorError, ErrorKind, Message, RecordOutcome, RequestFailure, Sink, SinkRecord,
+    SinkWriteResult, Text,
 };
 use tokio::time::Instant;
 
@@ -172,4 +173,21 @@ impl SinkDelivery {
             });
         Ok(history.collect())
     }
+}
+
+/// Returns the messages of those records that a sink has written.
+pub(super) fn written_messages<'a>(
+    records: &'a [SinkRecord],
+    result: &'a SinkWriteResult,
+) -> impl Iterator<Item = &'a Message> {
+    records
+        .iter()
+        .enumerate()
+        .filter(move |(index, _)| match result {
+            SinkWriteResult::All => true,
+            SinkWriteResult::Each(outcomes) => {
+                outcomes.get(*index) == Some(&RecordOutcome::Written)
+            }
+        })
+        .map(|(_, record)| &record.message)
 }

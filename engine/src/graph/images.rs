@@ -1,12 +1,16 @@
 //! Modifies a message's payload and its before image together, so that the before image cannot
 //! expose what was removed from the payload.
 
-use hermod_sdk::{Message, Operation, Payload, PayloadModifyError, TransformError};
+use hermod_sdk::{
+    Message, Operation, Payload, PayloadModifyError, TransformError, TransformOutputs,
+};
 use serde_json::Value;
 
 /// Applies a change to the payload and to the before image, separately. An absent image is skipped.
-pub(super) fn for_each_mut(
-    message: &mut Message,
+/// Emits the changed message.
+pub(super) fn change_and_emit(
+    mut message: Message,
+    outputs: &mut TransformOutputs,
     modify: impl Fn(&mut Value, &str) -> Result<(), TransformError>,
 ) -> Result<(), TransformError> {
     if let Some(before) = &mut message.before
@@ -21,6 +25,7 @@ pub(super) fn for_each_mut(
         let image_name = "payload";
         modify(parse_mut(&mut message.payload, image_name)?, image_name)?;
     }
+    outputs.push(message);
     Ok(())
 }
 
@@ -28,9 +33,9 @@ pub(super) fn parse_mut<'a>(
     image: &'a mut Payload,
     image_name: &str,
 ) -> Result<&'a mut Value, TransformError> {
-    let to_error =
-        |error: PayloadModifyError| TransformError::new(error_message(image_name, &error));
-    image.value_mut().map_err(to_error)
+    image
+        .value_mut()
+        .map_err(|error| TransformError::new(error_message(image_name, &error)))
 }
 
 fn error_message(image_name: &str, error: &PayloadModifyError) -> String {
@@ -67,4 +72,9 @@ pub(super) fn expose_deleted_row(message: &mut Message) {
     {
         message.payload = before.into();
     }
+}
+
+/// Fails a message with the text of an error.
+pub(super) fn to_error(error: impl std::fmt::Display) -> TransformError {
+    TransformError::new(error.to_string())
 }

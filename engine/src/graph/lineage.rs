@@ -9,10 +9,7 @@ mod probe;
 mod script;
 mod values;
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::HashMap, sync::Arc};
 
 use hermod_sdk::{
     FieldPath, Message, Operation, RowMetadata, RowSchema, Transform, TransformError,
@@ -26,6 +23,8 @@ pub(super) use probe::{FieldEffect, SchemaProbe, mark, mark_leaves};
 pub(super) use script::trace_script;
 
 use probe::TracedColumn;
+
+use crate::primitives::mutex::Mutex;
 
 /// Maximum number of derived schemas cached per step (I9).
 const CACHED_SCHEMAS_MAX: usize = 1024;
@@ -80,7 +79,7 @@ impl DerivedSchemas {
     }
 
     fn derive(&self, step: &dyn TraceFields, input: &RowSchema) -> Arc<DerivedSchema> {
-        let cache = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let cache = || self.0.lock();
         if let Some(derived) = cache().get(&input.id()) {
             return Arc::clone(derived);
         }

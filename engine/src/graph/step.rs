@@ -92,7 +92,7 @@ const fn typed<N: TypedStep>(
     StepType {
         kind,
         transformations,
-        describe: Some(typed::describe::<N>),
+        describe: Some(|| typed::describe_config::<N::Config>(N::ABOUT.0, N::ABOUT.1)),
         read: typed::read::<N>,
         is_stateful: false,
     }
@@ -106,7 +106,7 @@ const fn stateful<N: TypedOperator>(
     StepType {
         kind,
         transformations,
-        describe: Some(typed::describe_stateful::<N>),
+        describe: Some(|| typed::describe_config::<N::Config>(N::ABOUT.0, N::ABOUT.1)),
         read: typed::read_stateful::<N>,
         is_stateful: true,
     }

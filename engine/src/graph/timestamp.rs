@@ -57,10 +57,7 @@ pub(crate) fn timestamp_at(
     path: &str,
     zone: &TimeZone,
 ) -> Result<Timestamp, TransformError> {
-    let root = message
-        .payload
-        .value()
-        .map_err(|error| TransformError::new(error.to_string()))?;
+    let root = message.payload.value().map_err(super::images::to_error)?;
     let value = get_path(root, path)
         .filter(|value| !value.is_null())
         .ok_or_else(|| TransformError::new(format!("`{path}` is missing")))?;

@@ -229,6 +229,11 @@ pub(super) fn read_path(path: &str) -> Option<VrlSnippet> {
     Some(VrlSnippet::new(VrlValueKind::Any, text))
 }
 
+/// Explains why a path cannot be converted.
+pub(super) fn ambiguous(path: &str) -> String {
+    format!("path `{path}` may match more than one field")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -7,7 +7,7 @@
 use serde_json::{Map, Value, json};
 
 use super::{
-    codegen::{VrlSnippet, VrlValueKind, read_path, regex_literal},
+    codegen::{VrlSnippet, VrlValueKind, ambiguous, read_path, regex_literal},
     expression::LegacyExpression,
     remarks::ImportRemarks,
     settings::LegacyConfig,
@@ -165,7 +165,7 @@ impl LegacyCondition {
             LegacyExpression::parse(&Value::from(self.field.as_str())).to_vrl()?
         } else {
             let path = self.path();
-            read_path(path).ok_or_else(|| format!("path `{path}` may match more than one field"))?
+            read_path(path).ok_or_else(|| ambiguous(path))?
         };
         let expected = match &self.value {
             Value::String(text) => LegacyExpression::parse_template(text),

@@ -10,6 +10,7 @@ use hermod_model::document::ConnectorRef;
 use serde_json::{Map, Value, json};
 
 use super::{remarks::ImportRemarks, settings::LegacyConfig, time};
+use crate::plan::rename_key;
 use names::{ConnectorKeyMap, SINKS, SOURCES};
 
 /// Top-level keys of a Go Hermod source or sink that are either handled explicitly or ignored.
@@ -178,9 +179,7 @@ fn source_kind(kind: &str, config: &mut Map<String, Value>) -> String {
             address::database(config, driver);
             config.insert("driver".to_owned(), driver.into());
             // Each table needs its own source.
-            if let Some(tables) = config.shift_remove("tables") {
-                config.entry("table").or_insert(tables);
-            }
+            rename_key(config, "tables", "table");
             "sql_query".to_owned()
         }
         _ => kind.to_owned(),

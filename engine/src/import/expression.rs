@@ -4,7 +4,7 @@ use hermod_sdk::parse_number;
 use serde_json::Value;
 
 use super::{
-    codegen::{VrlSnippet, VrlValueKind, read_path},
+    codegen::{VrlSnippet, VrlValueKind, ambiguous, read_path},
     function,
 };
 
@@ -50,8 +50,7 @@ impl LegacyExpression {
     pub(super) fn to_vrl(&self) -> Result<VrlSnippet, String> {
         match self {
             Self::Value(value) => Ok(VrlSnippet::literal(value)),
-            Self::Field(path) => read_path(path)
-                .ok_or_else(|| format!("path `{path}` may match more than one field")),
+            Self::Field(path) => read_path(path).ok_or_else(|| ambiguous(path)),
             Self::Call(name, arguments) => function::call(name, arguments),
             Self::Template(parts) => {
                 let parts = parts.iter().map(|part| Ok(part.to_vrl()?.as_text()));

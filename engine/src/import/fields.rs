@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::{
-    codegen::{VrlSnippet, name, quoted, read_path, regex_literal, target},
+    codegen::{VrlSnippet, ambiguous, name, quoted, read_path, regex_literal, target},
     expression::LegacyExpression,
     fragment::GraphFragment,
     remarks::ImportRemarks,
@@ -57,8 +57,7 @@ pub(super) fn set(
     for (ordinal, (path, value)) in columns.iter().enumerate() {
         let ordinal = ordinal + 1;
         reads.push(format!("value{ordinal} = {}", value.to_vrl()?.as_value()));
-        let destination =
-            target(path).ok_or_else(|| format!("path `{path}` may match more than one field"))?;
+        let destination = target(path).ok_or_else(|| ambiguous(path))?;
         writes.push(if keeps_others {
             format!("{destination} = value{ordinal}")
         } else {
@@ -102,17 +101,14 @@ fn simple_mapping(columns: &[(&str, LegacyExpression)]) -> Option<Map<String, Va
 
 /// Assigns the result of a VRL expression to `path`.
 pub(super) fn write(path: &str, value: &str) -> Result<GraphFragment, String> {
-    let destination =
-        target(path).ok_or_else(|| format!("path `{path}` may match more than one field"))?;
+    let destination = target(path).ok_or_else(|| ambiguous(path))?;
     Ok(GraphFragment::program(format!("{destination} = {value}")))
 }
 
 /// Copies a field, if present.
 pub(super) fn copy(from: &str, to: &str) -> Result<GraphFragment, String> {
-    let source =
-        read_path(from).ok_or_else(|| format!("path `{from}` may match more than one field"))?;
-    let destination =
-        target(to).ok_or_else(|| format!("path `{to}` may match more than one field"))?;
+    let source = read_path(from).ok_or_else(|| ambiguous(from))?;
+    let destination = target(to).ok_or_else(|| ambiguous(to))?;
     Ok(GraphFragment::program(format!(
         "value = {}\nif value != null {{ {destination} = value }}",
         source.text
@@ -141,9 +137,8 @@ pub(super) fn translate(settings: LegacyConfig<'_>) -> Result<GraphFragment, Str
         return Ok(GraphFragment::noop());
     };
     let to = settings.text_or("targetField", &path);
-    let to = target(&to).ok_or_else(|| format!("path `{to}` may match more than one field"))?;
-    let from =
-        read_path(&path).ok_or_else(|| format!("path `{path}` may match more than one field"))?;
+    let to = target(&to).ok_or_else(|| ambiguous(&to))?;
+    let from = read_path(&path).ok_or_else(|| ambiguous(&path))?;
     let kind = settings.text("mappingType");
     let mut lines = match kind.as_str() {
         "range" => vec![

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::{
-    codegen::{field, quoted, read_path},
+    codegen::{ambiguous, field, quoted, read_path},
     condition::LegacyConditions,
     connector,
     context::ImportContext,
@@ -290,7 +290,7 @@ fn collect_elements(
     context: &mut ImportContext<'_>,
 ) -> Result<GraphFragment, String> {
     let to = settings.text_or("targetField", "_items");
-    let list = field(&to).ok_or_else(|| format!("path `{to}` may match more than one field"))?;
+    let list = field(&to).ok_or_else(|| ambiguous(&to))?;
     let message = "elements that were filtered out are missing from the array, whereas Go Hermod would never \
      emit it; the array keeps the original element order";
     context.remarks.differs(&context.pointer, message);
@@ -363,7 +363,7 @@ fn deduplicate(
     } else {
         path
     };
-    let key = field(&path).ok_or_else(|| format!("path `{path}` may match more than one field"))?;
+    let key = field(&path).ok_or_else(|| ambiguous(&path))?;
     let message = "keys are remembered for one day (`within`); Go Hermod remembers at least the last 100,000 \
      keys, until it restarts";
     context.remarks.differs(&context.pointer, message);
@@ -395,9 +395,7 @@ fn log(settings: LegacyConfig<'_>) -> Result<GraphFragment, String> {
     let logged_value = if path.is_empty() {
         ".".to_owned()
     } else {
-        read_path(&path)
-            .ok_or_else(|| format!("path `{path}` may match more than one field"))?
-            .text
+        read_path(&path).ok_or_else(|| ambiguous(&path))?.text
     };
     let program = format!(
         "{} + encode_json({logged_value})",

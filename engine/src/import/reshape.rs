@@ -1,7 +1,7 @@
 //! Converts transformations that reshape a message to VRL programs.
 
 use super::{
-    codegen::{field, quoted, read_path, target},
+    codegen::{ambiguous, field, quoted, read_path, target},
     fragment::GraphFragment,
     remarks::ImportRemarks,
     settings::LegacyConfig,
@@ -14,11 +14,11 @@ const ARRAY_OUTPUT_REMARK: &str = "the step writes an array into the message, as
  add a `foreach` step after it";
 
 fn target_path(path: &str) -> Result<String, String> {
-    target(path).ok_or_else(|| format!("path `{path}` may match more than one field"))
+    target(path).ok_or_else(|| ambiguous(path))
 }
 
 fn source_path(path: &str) -> Result<String, String> {
-    field(path).ok_or_else(|| format!("path `{path}` may match more than one field"))
+    field(path).ok_or_else(|| ambiguous(path))
 }
 
 /// `char_map`: changes the case of a field or trims it.
@@ -27,8 +27,7 @@ pub(super) fn char_map(settings: LegacyConfig<'_>) -> Result<GraphFragment, Stri
     if path.is_empty() {
         return Ok(GraphFragment::noop());
     }
-    let source =
-        read_path(&path).ok_or_else(|| format!("path `{path}` may match more than one field"))?;
+    let source = read_path(&path).ok_or_else(|| ambiguous(&path))?;
     let mut operations = settings.texts("operations");
     if operations.is_empty() {
         operations = settings.texts("operation");
@@ -212,8 +211,7 @@ pub(super) fn quality_score(settings: LegacyConfig<'_>) -> Result<GraphFragment,
     let required = settings.texts("required_fields");
     let mut lines = vec!["missing = 0.0".to_owned()];
     for path in &required {
-        let source = read_path(path)
-            .ok_or_else(|| format!("path `{path}` may match more than one field"))?;
+        let source = read_path(path).ok_or_else(|| ambiguous(path))?;
         lines.push(format!(
             "if {} == null {{ missing = missing + 1.0 }}",
             source.text

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::time;
+use crate::plan::text_of;
 
 /// The configuration of a Go Hermod step, connector or workflow.
 #[derive(Clone, Copy)]
@@ -70,12 +71,8 @@ impl LegacyConfig<'_> {
 
     /// Returns the strings of an array or a comma-separated list.
     pub(super) fn texts(self, key: &str) -> Vec<String> {
-        let text = |item: &Value| {
-            item.as_str()
-                .map_or_else(|| item.to_string(), str::to_owned)
-        };
         if let Some(items) = self.list(key) {
-            return items.iter().map(text).collect();
+            return items.iter().map(text_of).collect();
         }
         let text = self.text(key);
         let parts = text.split(',').map(str::trim);

@@ -4,15 +4,15 @@
 //! sources that run ahead to be paused, because those only add state until the others catch up.
 //! Flink calls this watermark alignment.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use hermod_sdk::{Position, SourceBoundedness, Text};
 use tokio::sync::watch;
 
-use crate::{graph::operator::OutputProgress, primitives::clock};
+use crate::{
+    graph::operator::OutputProgress,
+    primitives::{clock, mutex::Mutex},
+};
 
 /// What the sources and operators of one run know about each other. Sources are named by their step.
 #[derive(Default)]
@@ -62,7 +62,8 @@ struct AlignmentState {
 impl SourceAlignment {
     /// Records that a source has partitions, including those in a position.
     pub(crate) fn add_partitions(&self, source: &Text, position: Option<&Position>) {
-        self.lock()
+        self.state
+            .lock()
             .sources
             .entry(source.clone())
             .or_default()
@@ -72,7 +73,8 @@ impl SourceAlignment {
     }
 
     pub(crate) fn set_boundedness(&self, source: &Text, boundedness: SourceBoundedness) {
-        self.lock()
+        self.state
+            .lock()
             .sources
             .entry(source.clone())
             .or_default()
@@ -80,7 +82,8 @@ impl SourceAlignment {
     }
 
     pub(crate) fn set_ended(&self, source: &Text, has_ended: bool) {
-        self.lock()
+        self.state
+            .lock()
             .sources
             .entry(source.clone())
             .or_default()
@@ -88,7 +91,7 @@ impl SourceAlignment {
     }
 
     pub(crate) fn activity(&self, source: &Text) -> SourceActivity {
-        let state = self.lock();
+        let state = self.state.lock();
         let mut activity = state.sources.get(source).cloned().unwrap_or_default();
         if self.paused.borrow().contains(source) {
             activity.paused_at_ms = Some(clock::now_ms());
@@ -97,16 +100,16 @@ impl SourceAlignment {
     }
 
     pub(crate) fn report_output(&self, step: &Text, report: OutputReport) {
-        self.lock().outputs.insert(step.clone(), report);
+        self.state.lock().outputs.insert(step.clone(), report);
     }
 
     pub(crate) fn output_of(&self, step: &Text) -> Option<OutputReport> {
-        self.lock().outputs.get(step).cloned()
+        self.state.lock().outputs.get(step).cloned()
     }
 
     /// Replaces an operator's request.
     pub(crate) fn request(&self, operator: usize, request: AlignmentRequest) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.requests.insert(operator, request);
 
         let requests = state.requests.values();
@@ -137,10 +140,6 @@ impl SourceAlignment {
         let mut paused = self.paused.subscribe();
         // The sender lives as long as `self`, so the wait cannot fail.
         drop(paused.wait_for(|paused| !paused.contains(source)).await);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, AlignmentState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -22,7 +22,7 @@ pub(crate) mod transfer;
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -35,7 +35,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     buffer::FileBuffer,
     plan::IdempotencyPlan,
-    primitives::{clock, stop::StopReason},
+    primitives::{clock, mutex::Mutex, stop::StopReason},
     storage::{keys, log::LogError},
 };
 use fingerprint::Fingerprint;
@@ -187,7 +187,7 @@ impl IdempotencyStore {
         let (claim, runs) = loop {
             let time_ms = clock::now_ms();
             let released = {
-                let mut state = self.state();
+                let mut state = self.state.lock();
                 let recent = state.recent.get(&fingerprint);
                 if let Some(key) = recent.filter(|key| key.time_ms > self.expired_until(time_ms)) {
                     let buffer_end = key.buffer_end;
@@ -257,13 +257,13 @@ impl IdempotencyStore {
 
     /// Evicts keys if they take disk space that messages need (I8).
     pub(crate) fn release_space(&self) {
-        if !self.state().runs.is_empty() {
+        if !self.state.lock().runs.is_empty() {
             self.maintenance_due.notify_one();
         }
     }
 
     pub(crate) fn status(&self) -> IdempotencyStatus {
-        let state = self.state();
+        let state = self.state.lock();
         let since_eviction_ms = (clock::now_ms() - state.evicted_until_ms).max(0) as u64;
         IdempotencyStatus {
             keys: state.key_count(),
@@ -295,10 +295,6 @@ impl IdempotencyStore {
 
     fn log(&self) -> &Log {
         self.buffer.log()
-    }
-
-    fn state(&self) -> MutexGuard<'_, KeyState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -342,7 +338,7 @@ impl KeyClaim {
 
 impl Drop for KeyClaim {
     fn drop(&mut self) {
-        let mut state = self.store.state();
+        let mut state = self.store.state.lock();
         let Some(claimed) = state.claimed.remove(&self.entry.fingerprint) else {
             return;
         };

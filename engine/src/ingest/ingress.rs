@@ -3,7 +3,7 @@
 use std::{
     ops::Range,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU8, Ordering},
     },
     time::Duration,
@@ -29,6 +29,7 @@ use crate::{
     observe::fault::Fault,
     observe::status::WorkflowStatusReporter,
     plan::AcknowledgmentLevel,
+    primitives::mutex::Mutex,
     storage::log::LogError,
 };
 
@@ -110,12 +111,8 @@ impl BackpressureReporter {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<(CapacityShortage, u64)>> {
-        self.shortage.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn report(&self, shortage: CapacityShortage, buffer: &WorkflowBuffer) {
-        let mut current = self.lock();
+        let mut current = self.shortage.lock();
         *current = Some((shortage, buffer.bounds().0));
         let reason = Fault::new(
             ErrorCause::NoSpace,
@@ -127,7 +124,7 @@ impl BackpressureReporter {
     /// Clears the status if capacity is available again. This needs polling, because rejected
     /// senders may never retry.
     fn refresh(&self, buffer: &WorkflowBuffer) {
-        let mut current = self.lock();
+        let mut current = self.shortage.lock();
         if current.is_some_and(|(shortage, first)| shortage.is_resolved(buffer, first)) {
             *current = None;
             self.status.set_input_error(&self.source_step, None);

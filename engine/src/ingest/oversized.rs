@@ -124,7 +124,16 @@ impl OversizedMessageHandler {
             self.metrics.dead_letters.with_label_values(&labels).inc();
         }
         let (status, metrics, workflow) = (&self.status, &self.metrics, &self.workflow);
-        store_dead_letters(dead_letters, &[entry], status, metrics, workflow).await?;
+        store_dead_letters(
+            dead_letters,
+            &[entry],
+            status,
+            metrics,
+            workflow,
+            None,
+            |_, _| {},
+        )
+        .await?;
         self.latest_warning = Some(format!("the targets are incomplete: {reason}"));
         Ok(())
     }

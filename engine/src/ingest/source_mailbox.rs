@@ -1,6 +1,6 @@
 //! Connects the API to a running source: status reports flow out, and commands flow in.
 
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
 use hermod_model::operations::SourceOrder;
 use hermod_sdk::{
@@ -8,6 +8,8 @@ use hermod_sdk::{
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
+
+use crate::primitives::mutex::Mutex;
 
 /// Maximum number of queued commands (I9).
 const QUEUED_COMMANDS_MAX: usize = 16;
@@ -48,26 +50,18 @@ impl SourceMailbox {
 
     /// Takes the command receiver. Later calls get a receiver that never yields a command.
     pub(crate) fn take_receiver(&self) -> mpsc::Receiver<SourceCommandRequest> {
-        let receiver = self
-            .receiver
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
+        let receiver = self.receiver.lock().take();
         receiver.unwrap_or_else(|| mpsc::channel(1).1)
     }
 
     /// Publishes the source's report.
     pub(crate) fn set_report(&self, report: SourceReport) {
-        *self.report.lock().unwrap_or_else(PoisonError::into_inner) = report;
+        *self.report.lock() = report;
     }
 
     /// Returns the source's latest report.
     pub(crate) fn report(&self) -> SourceReport {
-        let mut report = self
-            .report
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
+        let mut report = self.report.lock().clone();
         report.warning = self.open_wait.description().or(report.warning);
         report
     }

@@ -1,8 +1,11 @@
 //! The evaluations that are in progress. Sampling them shows which step takes the time.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
-use crate::graph::{EvaluationPosition, SinkSet};
+use crate::{
+    graph::{EvaluationPosition, SinkSet},
+    primitives::mutex::Mutex,
+};
 
 type RunningEvaluation = (SinkSet, Arc<EvaluationPosition>);
 
@@ -17,7 +20,7 @@ pub(crate) struct ActivityGuard {
 
 impl StepActivity {
     pub(crate) fn begin(&self, sinks: SinkSet, position: Arc<EvaluationPosition>) -> ActivityGuard {
-        self.lock().push((sinks, position.clone()));
+        self.0.lock().push((sinks, position.clone()));
         ActivityGuard {
             activity: self.clone(),
             position,
@@ -26,21 +29,19 @@ impl StepActivity {
 
     /// Returns the sequence number and the step of the oldest message that is being evaluated for a sink.
     pub(crate) fn oldest_for(&self, sink: usize) -> Option<(u64, usize)> {
-        self.lock()
+        self.0
+            .lock()
             .iter()
             .filter(|(sinks, _)| sinks.contains(sink))
             .map(|(_, position)| position.get())
             .min()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<RunningEvaluation>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Drop for ActivityGuard {
     fn drop(&mut self) {
         self.activity
+            .0
             .lock()
             .retain(|(_, position)| !Arc::ptr_eq(position, &self.position));
     }

@@ -7,17 +7,14 @@
 use std::{
     collections::HashMap,
     ops::Range,
-    sync::{
-        Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU64, Ordering::Relaxed},
-    },
+    sync::atomic::{AtomicU64, Ordering::Relaxed},
 };
 
 use hermod_sdk::{Message, Text};
 
 use crate::{
     graph::{CompiledGraph, GraphObserver, SinkSet},
-    primitives::clock,
+    primitives::{clock, mutex::Mutex},
 };
 
 /// Maximum length of a stored error reason, in bytes.
@@ -119,7 +116,7 @@ impl GraphCounters {
             };
             count.processed += step.processed.load(Relaxed);
             count.errors += step.errors.load(Relaxed);
-            let last_error = lock(&step.last_error).clone();
+            let last_error = step.last_error.lock().clone();
             let time_ms = |last_error: &Option<LastError>| {
                 last_error.as_ref().map(|last_error| last_error.time_ms)
             };
@@ -140,10 +137,6 @@ impl GraphCounters {
             }
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Counts one evaluator's messages locally, and publishes the sums after each chunk.
@@ -261,7 +254,7 @@ impl EvaluatorCounters {
             }
         }
         for (index, last_error) in self.last_errors.drain(..) {
-            *lock(&counters.steps[index].last_error) = Some(last_error);
+            *counters.steps[index].last_error.lock() = Some(last_error);
         }
     }
 }

@@ -1,9 +1,8 @@
 //! The status of stateful operators.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-};
+use std::collections::BTreeMap;
+
+use crate::primitives::mutex::Mutex;
 
 pub use hermod_model::operations::OperatorStatus;
 
@@ -13,12 +12,12 @@ pub(crate) struct OperatorStatuses(Mutex<BTreeMap<usize, OperatorStatus>>);
 
 impl OperatorStatuses {
     pub(crate) fn set(&self, index: usize, status: OperatorStatus) {
-        let mut statuses = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut statuses = self.0.lock();
         statuses.insert(index, status);
     }
 
     pub(crate) fn get(&self, index: usize) -> Option<OperatorStatus> {
-        let statuses = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let statuses = self.0.lock();
         statuses.get(&index).cloned()
     }
 }

@@ -1,9 +1,6 @@
 //! Status reporting for a workflow.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use hermod_sdk::{Message, Operation, Text};
 use serde::Serialize;
@@ -13,7 +10,7 @@ use super::{
     fault::{Fault, OngoingFault, WorkflowFaults},
     lag::SourceDelay,
 };
-use crate::primitives::clock;
+use crate::primitives::{clock, mutex::Mutex};
 
 /// Lifecycle state of a workflow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -170,12 +167,12 @@ impl WorkflowStatusReporter {
     }
 
     pub(crate) fn state(&self) -> WorkflowRunState {
-        self.lock().state
+        self.inner.lock().state
     }
 
     /// Transitions to `state`. Terminal states are final.
     pub(crate) fn transition(&self, state: WorkflowRunState, reason: Option<Fault>) {
-        let mut status = self.lock();
+        let mut status = self.inner.lock();
         if matches!(
             status.state,
             WorkflowRunState::Stopped | WorkflowRunState::Completed | WorkflowRunState::Failed
@@ -188,7 +185,7 @@ impl WorkflowStatusReporter {
 
     /// Sets the reason why the workflow has not started, if it is still probing.
     pub(crate) fn set_probing_reason(&self, reason: Option<Fault>) {
-        let mut state = self.lock();
+        let mut state = self.inner.lock();
         if state.state == WorkflowRunState::Probing {
             state.reason = reason;
         }
@@ -196,7 +193,7 @@ impl WorkflowStatusReporter {
 
     /// Transitions from `Probing` to `Running`. Does nothing in any other state.
     pub(crate) fn mark_running(&self) {
-        let mut state = self.lock();
+        let mut state = self.inner.lock();
         if state.state == WorkflowRunState::Probing {
             state.state = WorkflowRunState::Running;
             state.reason = None;
@@ -204,16 +201,20 @@ impl WorkflowStatusReporter {
     }
 
     pub(crate) fn reason(&self) -> Option<String> {
-        self.lock().reason.as_ref().map(|fault| fault.text.clone())
+        self.inner
+            .lock()
+            .reason
+            .as_ref()
+            .map(|fault| fault.text.clone())
     }
 
     pub(crate) fn set_reason(&self, reason: Option<Fault>) {
-        self.lock().reason = reason;
+        self.inner.lock().reason = reason;
     }
 
     /// Like [`Self::set_reason`], but keeps the reason why the workflow has failed.
     pub(crate) fn set_passing_reason(&self, reason: Option<Fault>) {
-        let mut status = self.lock();
+        let mut status = self.inner.lock();
         if status.state != WorkflowRunState::Failed {
             status.reason = reason;
         }
@@ -226,17 +227,17 @@ impl WorkflowStatusReporter {
 
     /// Counts a failure of the source, even one that only asks for a reopen.
     pub(crate) fn count_source_failure(&self, fault: Fault) {
-        let failures = &mut self.lock().source_failures;
+        let failures = &mut self.inner.lock().source_failures;
         *failures = Some(OngoingFault::after(failures.as_ref(), fault));
     }
 
     pub(crate) fn source_failures(&self) -> Option<OngoingError> {
-        self.lock().source_failures.as_ref().map(Into::into)
+        self.inner.lock().source_failures.as_ref().map(Into::into)
     }
 
     /// Sets or clears the error of an ingress, identified by its step ID.
     pub(crate) fn set_input_error(&self, input: &Text, fault: Option<Fault>) {
-        let errors = &mut self.lock().input_errors;
+        let errors = &mut self.inner.lock().input_errors;
         let previous = errors.remove(input);
         if let Some(fault) = fault {
             errors.insert(input.clone(), OngoingFault::after(previous.as_ref(), fault));
@@ -245,7 +246,7 @@ impl WorkflowStatusReporter {
 
     /// Sets or clears a sink's error.
     pub(crate) fn set_sink_error(&self, sink: usize, fault: Option<Fault>) {
-        if let Some(state) = self.lock().sinks.get_mut(sink) {
+        if let Some(state) = self.inner.lock().sinks.get_mut(sink) {
             state.error = fault.map(|fault| OngoingFault::after(state.error.as_ref(), fault));
         }
     }
@@ -253,14 +254,14 @@ impl WorkflowStatusReporter {
     /// Records the ingest time of a sink's oldest in-flight message, or `None` once it is
     /// delivered.
     pub(crate) fn set_oldest_in_flight(&self, sink: usize, oldest_ms: Option<i64>) {
-        if let Some(state) = self.lock().sinks.get_mut(sink) {
+        if let Some(state) = self.inner.lock().sinks.get_mut(sink) {
             state.oldest_ms = oldest_ms;
         }
     }
 
     /// Counts messages delivered to a sink.
     pub(crate) fn count_delivered(&self, sink: usize, messages: u64) {
-        if let Some(state) = self.lock().sinks.get_mut(sink) {
+        if let Some(state) = self.inner.lock().sinks.get_mut(sink) {
             state.delivered += messages;
         }
     }
@@ -268,7 +269,7 @@ impl WorkflowStatusReporter {
     /// Counts the table events among the messages delivered to a sink.
     pub(crate) fn count_delivered_events(&self, sink: usize, events: usize) {
         if events > 0
-            && let Some(state) = self.lock().sinks.get_mut(sink)
+            && let Some(state) = self.inner.lock().sinks.get_mut(sink)
         {
             state.delivered_events += events as u64;
         }
@@ -276,13 +277,13 @@ impl WorkflowStatusReporter {
 
     /// Counts messages from a source that are not table events.
     pub(crate) fn count_read(&self, records: usize) {
-        self.lock().read_records += records as u64;
+        self.inner.lock().read_records += records as u64;
     }
 
     /// Records how old the newest message of a source is.
     pub(crate) fn record_source_delay(&self, newest: &Message) {
         let read_ms = clock::now_ms();
-        self.lock().source_delay = newest
+        self.inner.lock().source_delay = newest
             .event_time_ms
             .filter(|_| newest.operation != Operation::Snapshot)
             .map(|event_ms| SourceDelay {
@@ -293,12 +294,12 @@ impl WorkflowStatusReporter {
     }
 
     pub(crate) fn source_delay(&self) -> Option<SourceDelay> {
-        self.lock().source_delay
+        self.inner.lock().source_delay
     }
 
     /// Returns the number of messages read, and delivered to each sink, without table events.
     pub(crate) fn record_counts(&self) -> (u64, Vec<u64>) {
-        let state = self.lock();
+        let state = self.inner.lock();
         let delivered = state
             .sinks
             .iter()
@@ -308,13 +309,13 @@ impl WorkflowStatusReporter {
 
     /// Returns the number of messages delivered to each sink.
     pub(crate) fn delivered(&self) -> Vec<u64> {
-        let state = self.lock();
+        let state = self.inner.lock();
         state.sinks.iter().map(|sink| sink.delivered).collect()
     }
 
     /// Counts messages that could not be delivered to a sink.
     pub(crate) fn count_errors(&self, sink: usize, errors: u64, reason: &str) {
-        if let Some(state) = self.lock().sinks.get_mut(sink) {
+        if let Some(state) = self.inner.lock().sinks.get_mut(sink) {
             state.errors += errors;
             state.last_error = Some(LastError::now(reason));
         }
@@ -322,13 +323,13 @@ impl WorkflowStatusReporter {
 
     /// Returns a sink's number of undelivered messages and its last error.
     pub(crate) fn errors(&self, sink: usize) -> (u64, Option<LastError>) {
-        let state = self.lock();
+        let state = self.inner.lock();
         let sink = state.sinks.get(sink);
         sink.map_or((0, None), |sink| (sink.errors, sink.last_error.clone()))
     }
 
     pub(crate) fn set_lagging(&self, sink: usize, lagging: bool) {
-        if let Some(state) = self.lock().sinks.get_mut(sink) {
+        if let Some(state) = self.inner.lock().sinks.get_mut(sink) {
             state.lagging = lagging;
         }
     }
@@ -338,7 +339,7 @@ impl WorkflowStatusReporter {
     }
 
     pub(crate) fn faults(&self) -> WorkflowFaults {
-        let state = self.lock();
+        let state = self.inner.lock();
         WorkflowFaults {
             workflow: state.reason.clone(),
             source: state
@@ -352,15 +353,11 @@ impl WorkflowStatusReporter {
 
     /// Fills in the reported fields of a sink's status.
     pub(crate) fn fill_sink_status(&self, sink: usize, status: &mut SinkStatus) {
-        if let Some(state) = self.lock().sinks.get(sink) {
+        if let Some(state) = self.inner.lock().sinks.get(sink) {
             status.trouble = state.error.as_ref().map(Into::into);
             status.oldest_ms = state.oldest_ms;
             status.lagging = state.lagging;
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, ReportedStatus> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -5,7 +5,7 @@
 //! so the capacity also limits the rate: polling twice a second yields ten messages a second.
 
 use std::sync::{
-    Arc, Mutex, MutexGuard, PoisonError,
+    Arc,
     atomic::{AtomicUsize, Ordering::Relaxed},
 };
 
@@ -16,7 +16,7 @@ use memchr::memmem::Finder;
 use super::counters::EvaluatorCounters;
 use crate::{
     graph::{CompiledGraph, GraphObserver},
-    primitives::clock,
+    primitives::{clock, mutex::Mutex},
 };
 
 /// Maximum number of messages queued per subscriber (I9).
@@ -89,7 +89,7 @@ impl SampledEdgeMessage {
 impl LiveTap {
     /// Takes the messages sampled since the last poll.
     pub fn take(&self) -> TapSample {
-        let mut queue = self.subscriber.queue();
+        let mut queue = self.subscriber.queue.lock();
         queue.bytes = 0;
         TapSample {
             messages: std::mem::take(&mut queue.messages),
@@ -101,7 +101,7 @@ impl LiveTap {
 
 impl Drop for LiveTap {
     fn drop(&mut self) {
-        let mut subscribers = lock(&self.taps.subscribers);
+        let mut subscribers = self.taps.subscribers.lock();
         subscribers.retain(|subscriber| !Arc::ptr_eq(subscriber, &self.subscriber));
         self.taps.count.store(subscribers.len(), Relaxed);
     }
@@ -128,10 +128,6 @@ impl TapQueue {
 }
 
 impl TapSubscriber {
-    fn queue(&self) -> MutexGuard<'_, TapQueue> {
-        lock(&self.queue)
-    }
-
     /// Returns whether a message matches the filter, and the number of bytes searched.
     fn matches(&self, message: &Message) -> (bool, usize) {
         let Some(finder) = &self.contains else {
@@ -166,7 +162,7 @@ impl TapRegistry {
             contains: contains.map(|text| Finder::new(text).into_owned()),
             queue: Mutex::default(),
         });
-        let mut subscribers = lock(&self.subscribers);
+        let mut subscribers = self.subscribers.lock();
         if subscribers.len() >= SUBSCRIBERS_MAX {
             return Err(TapError::TooMany);
         }
@@ -187,10 +183,10 @@ impl TapRegistry {
         if self.count() == 0 {
             return Vec::new();
         }
-        let subscribers = lock(&self.subscribers).clone();
+        let subscribers = self.subscribers.lock().clone();
         let sessions = subscribers.into_iter().filter_map(|subscriber| {
             let edge = graph.edges().iter().position(|id| *id == subscriber.edge)?;
-            let queue = subscriber.queue();
+            let queue = subscriber.queue.lock();
             let (messages, bytes) = (queue.messages.len(), queue.bytes);
             drop(queue);
             Some(TapChunkSession {
@@ -247,7 +243,7 @@ impl TapChunkSession {
     /// Moves the samples to the subscriber's queue. Capacity is checked again, because another
     /// evaluator may have filled it.
     pub(crate) fn end(self) {
-        let mut queue = self.subscriber.queue();
+        let mut queue = self.subscriber.queue.lock();
         for mut sample in self.samples.messages {
             if queue.is_full() {
                 queue.dropped += 1;
@@ -289,8 +285,4 @@ impl GraphObserver for TapObserver<'_> {
             sessions.for_each(|session| session.observe(self.counters.seq, self.original, message));
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

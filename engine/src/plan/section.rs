@@ -341,3 +341,17 @@ impl UnparsedKeys {
         unsupported: &[],
     };
 }
+
+/// Returns a string as it is, and any other value as JSON.
+pub(crate) fn text_of(value: &Value) -> String {
+    value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// Moves a value to the key `to`, or drops it if that key is already set.
+pub(crate) fn rename_key(config: &mut Map<String, Value>, from: &str, to: &str) {
+    if let Some(value) = config.shift_remove(from) {
+        config.entry(to).or_insert(value);
+    }
+}

@@ -12,7 +12,7 @@ use std::{
     future::Future,
     num::NonZero,
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, mpsc},
+    sync::{Arc, OnceLock, mpsc},
     task::{Context, Poll, Wake, Waker},
     time::{Duration, Instant},
 };
@@ -23,7 +23,7 @@ use tokio::{
     sync::{Notify, Semaphore, oneshot},
 };
 
-use super::{panics, stop::StopReason};
+use super::{mutex::Mutex, panics, stop::StopReason};
 
 /// How long a workflow processes messages before yielding to others.
 pub(crate) const SLICE: Duration = Duration::from_millis(10);
@@ -125,7 +125,7 @@ impl ComputePool {
         } else {
             None
         };
-        let idle = self.idle().pop();
+        let idle = self.idle.lock().pop();
         let thread = idle.map_or_else(ComputeThread::start, Ok)?;
         let (result_tx, mut result_rx) = oneshot::channel();
         let job: ComputeJob = Box::new(move || drop(result_tx.send(slice())));
@@ -147,15 +147,11 @@ impl ComputePool {
             return output.map_err(|_| thread_died());
         };
         let output = output.map_err(|_| thread_died())?;
-        let mut idle = self.idle();
+        let mut idle = self.idle.lock();
         if idle.len() < self.processors * 2 {
             idle.push(thread);
         }
         Ok(output)
-    }
-
-    fn idle(&self) -> MutexGuard<'_, Vec<ComputeThread>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,11 +1,10 @@
 //! Keeps a retry loop from logging the same error on every attempt.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
 use tokio::time::Instant;
+
+use super::mutex::Mutex;
 
 /// Interval at which an unchanged error is logged again.
 const REPEAT_INTERVAL: Duration = Duration::from_mins(5);
@@ -27,7 +26,7 @@ impl RetryLog {
     /// Records a failed attempt. If it should be logged, returns the number of attempts that have
     /// failed since the last success.
     pub(crate) fn record(&self, error: &str) -> Option<u64> {
-        let mut streak = self.streak();
+        let mut streak = self.0.lock();
         let mut attempts = 1;
         if let Some(streak) = &mut *streak {
             streak.attempts += 1;
@@ -46,11 +45,7 @@ impl RetryLog {
 
     /// Records a success, so that the next failure is logged.
     pub(crate) fn reset(&self) {
-        *self.streak() = None;
-    }
-
-    fn streak(&self) -> MutexGuard<'_, Option<FailureStreak>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.lock() = None;
     }
 }
 

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use hermod_wal::{Batch, Log};
+use hermod_wal::Log;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -149,11 +149,9 @@ impl ClusterLog {
                 });
             }
         }
-        let removal = self.log.append(|| {
-            let mut batch = Batch::new();
-            migration::remove_workflow(log, workflow, &mut batch);
-            batch
-        });
+        let removal = self
+            .log
+            .write(|batch| migration::remove_workflow(log, workflow, batch));
         removal.await?;
         self.dead_letter_queues.remove(workflow);
         Ok(())

@@ -13,13 +13,12 @@ pub(crate) mod unreplicated;
 
 use std::{
     collections::{BTreeSet, HashMap},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, MutexGuard},
     time::{Duration, Instant},
 };
 
 use futures_util::future::BoxFuture;
 use hermod_sdk::{RemoteLogName, SinkHost, Text};
-use hermod_wal::Batch;
 
 use super::{
     cluster_log::ClusterLog,
@@ -28,7 +27,10 @@ use super::{
     takeover::{self, StartError, WorkflowTakeover},
     transition::EditOrders,
 };
-use crate::primitives::gates::{FormatGates, GatedFormat};
+use crate::primitives::{
+    gates::{FormatGates, GatedFormat},
+    mutex::Mutex,
+};
 use crate::{
     buffer::{
         intents::IntentDirectory,
@@ -365,13 +367,8 @@ impl Engine {
             return Ok(FencedBufferOutcome::Nothing);
         }
         let outcome = orphaned::classify(log.log(), workflow);
-        log.append(|| {
-            let mut batch = Batch::new();
-            orphaned::retire(log.log(), workflow, &outcome, &mut batch);
-            batch.reserved();
-            batch
-        })
-        .await?;
+        log.write_reserved(|batch| orphaned::retire(log.log(), workflow, &outcome, batch))
+            .await?;
         takeover::log_fenced_outcome(workflow, &outcome);
         Ok(outcome)
     }
@@ -386,13 +383,8 @@ impl Engine {
         if !scope.contains('~') {
             return Ok(());
         }
-        log.append(|| {
-            let mut batch = Batch::new();
-            orphaned::remove_buffer(log.log(), scope, &mut batch);
-            batch.reserved();
-            batch
-        })
-        .await?;
+        log.write_reserved(|batch| orphaned::remove_buffer(log.log(), scope, batch))
+            .await?;
         Ok(())
     }
 
@@ -625,24 +617,18 @@ impl Engine {
     }
 
     fn paused(&self) -> MutexGuard<'_, HashMap<Text, BTreeSet<String>>> {
-        let paused = &self.inner.paused;
-        paused.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.paused.lock()
     }
 
     fn orders(&self) -> MutexGuard<'_, HashMap<Text, EditOrders>> {
-        let orders = &self.inner.orders;
-        orders.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.orders.lock()
     }
 
     fn gauges(&self) -> MutexGuard<'_, ()> {
-        let gauges = &self.inner.gauges;
-        gauges.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.gauges.lock()
     }
 
     fn running(&self) -> MutexGuard<'_, HashMap<Text, Arc<PipelineShared>>> {
-        self.inner
-            .running
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        self.inner.running.lock()
     }
 }

@@ -80,8 +80,8 @@ use crate::{
     },
     plan::{ExecutionPlan, SinkPlan, WorkflowPlan},
     primitives::{
-        compute::ComputePool, gates::FormatGates, limits::EngineLimits, panics, stop::StopReason,
-        tasks::TaskGroup,
+        compute::ComputePool, gates::FormatGates, limits::EngineLimits, mutex::Mutex, panics,
+        stop::StopReason, tasks::TaskGroup,
     },
     state::{OperatorRunner, StateRewrites},
     storage::{key_history::KeyHistory, log::DataLog},
@@ -122,7 +122,7 @@ pub(crate) struct PipelineShared {
     pub(crate) operator_statuses: Arc<OperatorStatuses>,
     pub(crate) tables: Arc<TableStore>,
     /// The latest count of dead letters by table.
-    dead_letter_census: std::sync::Mutex<DeadLetterCensus>,
+    dead_letter_census: Mutex<DeadLetterCensus>,
     pub(crate) replay_coordinator: Arc<ReplayCoordinator>,
     /// Flow control state of each sink.
     pub(crate) flows: Vec<Arc<FlowControl>>,
@@ -172,7 +172,7 @@ pub(crate) struct Pipeline {
     /// What earlier runs have parked, by sink. Empty with a ring buffer.
     parked: Vec<ParkingLot>,
     /// What the consumers of each queue hold, until its delivery starts.
-    attempts: std::sync::Mutex<Vec<StoredAttempts>>,
+    attempts: Mutex<Vec<StoredAttempts>>,
     key_history: KeyHistory,
     healing_steps: Vec<Option<GraphVersions>>,
     replay_tally: Arc<ReplayTally>,

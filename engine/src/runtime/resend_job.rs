@@ -4,10 +4,7 @@
 //! the same atomic write as the job's progress, so whichever run has the buffer next continues the
 //! job without skipping or repeating a message.
 
-use std::{
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
 use hermod_model::operations::{ResendJob, ResendJobRequest, ResendJobState};
 use hermod_sdk::Text;
@@ -22,7 +19,7 @@ use super::{
 use crate::{
     dead_letter::ReplayBuffer,
     observe::status::WorkflowRunState,
-    primitives::clock,
+    primitives::{clock, mutex::Mutex},
     storage::{
         keys,
         log::{DataLog, LogError},
@@ -263,7 +260,7 @@ async fn replace_job(
             extend(&mut batch);
             batch.set(&keys::resend_job(workflow), &value);
 
-            let _guard = UPDATE_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
+            let _guard = UPDATE_LOCK.lock();
             if resend_job(log, workflow).as_ref() != expected {
                 return Ok(None);
             }

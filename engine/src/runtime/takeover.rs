@@ -228,34 +228,30 @@ pub(crate) async fn take_over(
     let savepoint = savepoint.and_then(|owner| owner.replica.remembered());
     let restored = RestoredOperatorState::read(savepoint, log.log(), plan, buffer.stream(), end)?;
     let fenced_buffer = is_fenced.then(|| orphaned::classify(log.log(), &plan.id));
-    log.append(|| {
-        let mut batch = Batch::new();
+    log.write_reserved(|batch| {
         if let Some(fenced_buffer) = &fenced_buffer {
-            orphaned::retire(log.log(), &plan.id, fenced_buffer, &mut batch);
+            orphaned::retire(log.log(), &plan.id, fenced_buffer, batch);
         }
-        record_owner(plan, epoch, latest, ownership, &mut batch);
+        record_owner(plan, epoch, latest, ownership, batch);
         if let WorkflowBuffer::File(file) = &buffer {
             // Retained messages still need their row schemas.
             if low == end && (plan.options.retention.is_none() || file.bounds().0 == end) {
-                row_schemas::remove_all(log.log(), file.name(), &mut batch);
+                row_schemas::remove_all(log.log(), file.name(), batch);
             }
-            record_buffer(plan, file, epoch, &cursors, &mut batch);
-            recovered.record_settled(plan, &plan.id, file.name(), epoch, &cursors, &mut batch);
-            recovered.record(&mut batch);
-            key_history.record(&plan.id, &mut batch);
-            passed.record(log.log(), plan, &plan.id, &mut batch);
-            written.record(log.log(), &plan.id, &mut batch);
-            record_transition(log.log(), &transition, &plan.id, &mut batch);
+            record_buffer(plan, file, epoch, &cursors, batch);
+            recovered.record_settled(plan, &plan.id, file.name(), epoch, &cursors, batch);
+            recovered.record(batch);
+            key_history.record(&plan.id, batch);
+            passed.record(log.log(), plan, &plan.id, batch);
+            written.record(log.log(), &plan.id, batch);
+            record_transition(log.log(), &transition, &plan.id, batch);
         }
-        record_removals(&transition, &plan.id, &mut batch);
+        record_removals(&transition, &plan.id, batch);
         for (name, end) in &watermarks {
             batch.set(name, end);
         }
-        start_position.record(&mut batch);
-        restored.record(&mut batch);
-
-        batch.reserved();
-        batch
+        start_position.record(batch);
+        restored.record(batch);
     })
     .await?;
     if let Some(fenced_buffer) = &fenced_buffer {
@@ -483,16 +479,13 @@ pub(crate) async fn take_over_orphan(
         end,
     };
     passed.add_update(plan, transition.replaced.clone(), &progress);
-    log.append(|| {
-        let mut batch = Batch::new();
+    log.write_reserved(|batch| {
         batch.set(&keys::epoch(scope), &epoch.to_le_bytes());
-        passed.record(log.log(), plan, scope, &mut batch);
-        record_transition(log.log(), &transition, scope, &mut batch);
-        record_removals(&transition, scope, &mut batch);
-        recovered.record_settled(plan, scope, buffer.stream(), epoch, &cursors, &mut batch);
-        recovered.record(&mut batch);
-        batch.reserved();
-        batch
+        passed.record(log.log(), plan, scope, batch);
+        record_transition(log.log(), &transition, scope, batch);
+        record_removals(&transition, scope, batch);
+        recovered.record_settled(plan, scope, buffer.stream(), epoch, &cursors, batch);
+        recovered.record(batch);
     })
     .await?;
     Ok(WorkflowTakeover {
@@ -615,12 +608,8 @@ pub(crate) async fn node_id(log: &DataLog) -> Result<u64, StartError> {
         return id.ok_or_else(|| corrupt(keys::NODE, &"the ID is too short"));
     }
     let id: u64 = rand::random();
-    log.append(|| {
-        let mut batch = Batch::new();
-        batch.set(keys::NODE, &id.to_le_bytes());
-        batch
-    })
-    .await?;
+    log.write(|batch| batch.set(keys::NODE, &id.to_le_bytes()))
+        .await?;
     Ok(id)
 }
 

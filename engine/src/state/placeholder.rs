@@ -7,7 +7,6 @@ use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
     ErrorKind, Sink, SinkCapabilities, SinkContext, SinkDurability, SinkFactory, TableEventKind,
 };
-use hermod_wal::Batch;
 use serde_json::{Map, Value};
 
 use crate::{
@@ -134,13 +133,10 @@ pub(crate) async fn remove_stale_state(
     for stream in &removed {
         tracing::warn!(workflow, stream = %stream.name, "removing the state of a step that is no longer in the workflow");
     }
-    log.append(|| {
-        let mut batch = Batch::new();
+    log.write_reserved(|batch| {
         for stream in &removed {
             batch.remove(stream.id);
         }
-        batch.reserved();
-        batch
     })
     .await
 }

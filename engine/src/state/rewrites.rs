@@ -2,13 +2,12 @@
 
 use std::{
     collections::HashMap,
-    sync::{
-        Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicI64, Ordering},
-    },
+    sync::atomic::{AtomicI64, Ordering},
 };
 
 use hermod_wal::{Log, StreamId};
+
+use crate::primitives::mutex::Mutex;
 
 /// Shared by all operators of an engine. A request is identified by its time, in milliseconds since
 /// the Unix epoch.
@@ -29,23 +28,19 @@ impl StateRewrites {
     }
 
     pub(super) fn finish(&self, stream: String, requested_ms: i64) {
-        self.lock().insert(stream, requested_ms);
+        self.finished_ms.lock().insert(stream, requested_ms);
     }
 
     /// Returns the time before which a stream has none of its operator's former entries, or 0.
     pub(crate) fn finished_ms(&self, stream: &str) -> i64 {
-        self.lock().get(stream).copied().unwrap_or(0)
+        self.finished_ms.lock().get(stream).copied().unwrap_or(0)
     }
 
     /// Forgets all streams but these (I9).
     pub(crate) fn retain(&self, streams: &[String]) {
-        self.lock().retain(|stream, _| streams.contains(stream));
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, i64>> {
         self.finished_ms
             .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+            .retain(|stream, _| streams.contains(stream));
     }
 }
 

@@ -8,7 +8,7 @@ mod sink;
 mod timer;
 
 use std::sync::{
-    Arc, Mutex as StdMutex, Once, PoisonError,
+    Arc, Once,
     atomic::{AtomicBool, Ordering},
 };
 
@@ -25,7 +25,7 @@ use crate::{
     observe::{
         metrics::EngineMetrics, operators::OperatorStatuses, status::WorkflowStatusReporter,
     },
-    primitives::{clock, panics::CaughtPanic, stop::StopReason},
+    primitives::{clock, mutex, panics::CaughtPanic, stop::StopReason},
     storage::{
         keys,
         log::{DataLog, LogError},
@@ -70,7 +70,7 @@ struct OperatorRunnerInner {
     id_prefix: Text,
     stream: StreamId,
     /// Runtime state, set once the operator is open.
-    state: StdMutex<Option<Arc<Mutex<OperatorRuntimeState>>>>,
+    state: mutex::Mutex<Option<Arc<Mutex<OperatorRuntimeState>>>>,
     /// Set if its timer task has panicked.
     timer_panic: watch::Sender<Option<CaughtPanic>>,
     early_windows_warning: Once,
@@ -115,7 +115,7 @@ impl OperatorRunner {
             id_prefix: format!("{}/{}", setup.scope, setup.operator.step_id).into(),
             setup,
             stream,
-            state: StdMutex::default(),
+            state: mutex::Mutex::default(),
             timer_panic: watch::Sender::new(None),
             early_windows_warning: Once::new(),
             early_expiry_warning: Once::new(),
@@ -201,7 +201,7 @@ fn estimated_bytes(messages: &[Message]) -> usize {
 
 impl OperatorRunnerInner {
     fn state(&self) -> Option<Arc<Mutex<OperatorRuntimeState>>> {
-        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let state = self.state.lock();
         state.clone()
     }
 

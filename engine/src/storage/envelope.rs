@@ -252,14 +252,7 @@ pub(crate) fn decode(
     resolve_schema: RowSchemaResolver<'_>,
 ) -> Result<MessageEnvelope, WireError> {
     let mut fields = WireFieldReader::new(bytes);
-    let format = fields.u8()?;
-    if format == 0 || format > FORMAT {
-        return Err(WireError::Newer {
-            what: "message",
-            found: format,
-            supported: FORMAT,
-        });
-    }
+    let format = fields.format("message", FORMAT)?;
     let operation = operation_from_number(fields.u8()?, fields.offset())?;
     let flags = fields.u8()?;
     let ingest_time_ms = fields.i64()?;

@@ -2,15 +2,12 @@
 
 use hermod_wal::Log;
 
-use super::keys;
+use super::{keys, log::stored_number};
 use crate::primitives::clock;
 
 /// Returns a workflow's latest epoch, or 0 if it has never run.
 pub(crate) fn latest(log: &Log, workflow: &str) -> u64 {
-    let value = log.register(&keys::epoch(workflow));
-    value
-        .and_then(|bytes| bytes.first_chunk::<8>().copied())
-        .map_or(0, u64::from_le_bytes)
+    stored_number(log, &keys::epoch(workflow)).unwrap_or(0)
 }
 
 /// The version of the defaults that new definitions receive. It is stored when a workflow first runs

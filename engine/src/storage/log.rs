@@ -67,4 +67,29 @@ impl DataLog {
         self.enqueue(build_batch).await?.await?;
         Ok(())
     }
+
+    /// Like [`Self::append`], for the operations that `build` adds to an empty batch.
+    pub(crate) async fn write(&self, build: impl Fn(&mut Batch)) -> Result<(), LogError> {
+        let append = self.append(|| {
+            let mut batch = Batch::new();
+            build(&mut batch);
+            batch
+        });
+        append.await
+    }
+
+    /// Like [`Self::write`], but may use the disk space that is reserved for a full log (I8).
+    pub(crate) async fn write_reserved(&self, build: impl Fn(&mut Batch)) -> Result<(), LogError> {
+        let write = self.write(|batch| {
+            build(batch);
+            batch.reserved();
+        });
+        write.await
+    }
+}
+
+/// Returns the little-endian number with which a register starts.
+pub(crate) fn stored_number(log: &Log, register: &str) -> Option<u64> {
+    let value = log.register(register)?;
+    value.first_chunk().copied().map(u64::from_le_bytes)
 }

@@ -126,14 +126,7 @@ impl ParkedRecord {
 
     pub(crate) fn decode(bytes: &Bytes) -> Result<Self, WireError> {
         let mut fields = WireFieldReader::new(bytes);
-        let format = fields.u8()?;
-        if !(1..=FORMAT).contains(&format) {
-            return Err(WireError::Newer {
-                what: "parked record",
-                found: format,
-                supported: FORMAT,
-            });
-        }
+        let format = fields.format("parked record", FORMAT)?;
 
         let mut record = Self {
             seq: fields.u64()?,

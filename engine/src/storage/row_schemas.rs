@@ -6,13 +6,14 @@
 use std::{
     cell::RefCell,
     collections::{HashMap, HashSet},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
 
 use hermod_sdk::{Message, RowSchema, Text};
 use hermod_wal::{Batch, Log};
 
 use super::{envelope::CachedRowSchema, keys};
+use crate::primitives::mutex::Mutex;
 
 /// Maximum bytes of a schema per register.
 const PART_BYTES: usize = 60 << 10;
@@ -100,7 +101,7 @@ impl BufferRowSchemas {
 
     /// Returns the schema with the given ID.
     pub(crate) fn find(&self, id: u64) -> Option<Arc<CachedRowSchema>> {
-        let mut cached = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = self.cache.lock();
         if let Some(cached) = cached.get(&id) {
             return Some(cached.clone());
         }

@@ -85,6 +85,19 @@ impl<'a> WireFieldReader<'a> {
         Ok(self.array::<1>()?[0])
     }
 
+    /// Reads the format of a record of the kind `what`, which must be from 1 to `supported`.
+    pub(crate) fn format(&mut self, what: &'static str, supported: u8) -> Result<u8, WireError> {
+        let found = self.u8()?;
+        if found == 0 || found > supported {
+            return Err(WireError::Newer {
+                what,
+                found,
+                supported,
+            });
+        }
+        Ok(found)
+    }
+
     pub(crate) fn u16(&mut self) -> Result<u16, WireError> {
         Ok(u16::from_le_bytes(self.array()?))
     }

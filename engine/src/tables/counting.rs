@@ -36,7 +36,7 @@ impl TableTracker {
         }
 
         let mut snapshots = Vec::new();
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         for IngestTally {
             changes,
             newest,
@@ -73,7 +73,7 @@ impl TableTracker {
             return;
         }
         let batch_seq = buffer_end().saturating_sub(batch.len);
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         for (table, messages) in batch.snapshots {
             if let Some(entry) = state.tables.get_mut(&*table) {
                 entry.record.snapshot.end_append(messages, batch_seq);
@@ -84,7 +84,7 @@ impl TableTracker {
     /// Adds the rows that this run writes to the snapshots that have ended. Without a source to
     /// read, they can only be replays of the rows that those snapshots missed.
     pub(crate) fn count_late_rows(&self) {
-        self.lock().counts_late_rows = true;
+        self.state.lock().counts_late_rows = true;
     }
 
     /// Counts the messages that a sink has written.
@@ -99,7 +99,7 @@ impl TableTracker {
             .filter(|message| is_snapshot_row(message) || is_truncate(message))
             .collect();
 
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.unwritten_sinks.remove(sink) && state.is_listed {
             state.touch(SaveUrgency::Now);
         }

@@ -10,21 +10,21 @@ use super::{
 impl TableTracker {
     /// Returns the loss that a sink's status shows.
     pub(crate) fn shown_loss(&self, sink: &str) -> Option<TargetLoss> {
-        self.lock().losses.get(sink)?.shown()
+        self.state.lock().losses.get(sink)?.shown()
     }
 
     pub(crate) fn latest_loss(&self, sink: &str) -> Option<LostMessages> {
-        self.lock().losses.get(sink)?.latest.clone()
+        self.state.lock().losses.get(sink)?.latest.clone()
     }
 
     /// Records a loss that is not marked, or its new state.
     pub(crate) fn set_latest_loss(&self, sink: &str, latest: LostMessages) {
-        self.lock().set_latest_loss(sink, latest);
+        self.state.lock().set_latest_loss(sink, latest);
     }
 
     /// Records that a target goes on without the messages of its latest loss.
     pub(crate) fn give_up_loss(&self, sink: &str, loss: TargetLoss) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if let Some(losses) = state.losses.get_mut(sink) {
             losses.latest = None;
         }
@@ -33,7 +33,7 @@ impl TableTracker {
 
     /// Records that a target lacks some messages for good, while others may still be healed.
     pub(crate) fn mark_loss(&self, sink: &str, loss: TargetLoss) {
-        self.lock().mark_loss(sink, loss);
+        self.state.lock().mark_loss(sink, loss);
     }
 
     /// Applies a user's decision to the loss that the status shows. Returns whether it was one that awaited it.
@@ -43,7 +43,7 @@ impl TableTracker {
         decision: TargetLossDecision,
         since_ms: Option<u64>,
     ) -> bool {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let Some(losses) = state.losses.get_mut(sink) else {
             return false;
         };
@@ -71,6 +71,6 @@ impl TableTracker {
     }
 
     pub(crate) fn take_loss_events(&self) -> Vec<TargetLossEvent> {
-        std::mem::take(&mut self.lock().loss_events)
+        std::mem::take(&mut self.state.lock().loss_events)
     }
 }

@@ -269,9 +269,9 @@ fn i9_max_tables_limits_the_tables_with_a_status() {
         .collect();
     let tracker = tracker();
     tracker.apply_listing(&tables);
-    assert_eq!(tracker.lock().tables.len(), TABLES_MAX);
+    assert_eq!(tracker.state.lock().tables.len(), TABLES_MAX);
 
     tracker.set_tables_max(TABLES_MAX + 1);
     tracker.apply_listing(&tables);
-    assert_eq!(tracker.lock().tables.len(), TABLES_MAX + 1);
+    assert_eq!(tracker.state.lock().tables.len(), TABLES_MAX + 1);
 }

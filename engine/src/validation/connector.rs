@@ -1,8 +1,8 @@
 //! Parses the sources and sinks of a workflow definition.
 
 use hermod_sdk::{
-    ConfigProblems, ConnectorLocality, OptionRole, OptionRoles, SinkEntry, SourceOpener, Text,
-    internal::OptionSchema, nearest,
+    ConfigProblems, ConnectorLocality, OptionRole, OptionRoles, SinkEntry, SourceEntry,
+    SourceOpener, Text, internal::OptionSchema, nearest,
 };
 use serde_json::{Map, Value};
 
@@ -147,22 +147,17 @@ pub(super) fn sources(
         let mut settings = ConnectorSettings::of_source(&mut section, report);
         section.check_unread_keys(&keys::SOURCE, report);
         let Some(mut fields) = fields else { continue };
-        if let Some(entry) = entry {
-            prepare_config(
-                &mut fields.config,
-                &entry.schema(),
-                edition,
-                &section,
-                report,
-            );
+        let schema = entry.map(SourceEntry::schema).unwrap_or_default();
+        if entry.is_some() {
+            prepare_config(&mut fields.config, &schema, edition, &section, report);
         }
         settings.key_settings = fingerprint_key_settings(&fields.config);
         let config = Value::Object(fields.config);
-        settings.is_local = entry
-            .is_some_and(|entry| reads_local_input(entry.spec.locality, &entry.schema(), &config));
+        settings.is_local =
+            entry.is_some_and(|entry| reads_local_input(entry.spec.locality, &schema, &config));
         let opener = entry.and_then(|entry| {
             let configure = |config: &Value| entry.configure(config);
-            apply_config(configure, &config, &entry.schema(), &section, report)
+            apply_config(configure, &config, &schema, &section, report)
         });
         if let Some(SourceOpener::Push {
             warning: Some(warning),
@@ -249,17 +244,12 @@ pub(super) fn sinks(
         section.check_unread_keys(&keys::SINK, report);
         let Some(mut fields) = fields else { continue };
         let factory = entry.and_then(|entry| {
-            let is_valid = reject_misplaced_keys(&mut fields.config, entry, &section, report);
-            prepare_config(
-                &mut fields.config,
-                &entry.schema(),
-                edition,
-                &section,
-                report,
-            );
+            let schema = entry.schema();
+            let is_valid = reject_misplaced_keys(&mut fields.config, &schema, &section, report);
+            prepare_config(&mut fields.config, &schema, edition, &section, report);
             let config = Value::Object(fields.config);
             let configure = |config: &Value| entry.configure(config);
-            apply_config(configure, &config, &entry.schema(), &section, report).filter(|_| is_valid)
+            apply_config(configure, &config, &schema, &section, report).filter(|_| is_valid)
         });
         let plan = entry.zip(factory).map(|(entry, factory)| SinkPlan {
             id: Text::from(fields.id),
@@ -415,11 +405,10 @@ fn apply_config<T>(
 /// none.
 fn reject_misplaced_keys(
     config: &mut Map<String, Value>,
-    entry: &SinkEntry,
+    schema: &Value,
     section: &DocumentSection<'_>,
     report: &mut ValidationReport,
 ) -> bool {
-    let schema = entry.schema();
     let mut is_valid = true;
     for (key, advice) in keys::MOVED_FROM_SINK {
         let is_connector_key = schema

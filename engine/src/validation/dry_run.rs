@@ -161,6 +161,15 @@ impl DryRunRecorder<'_> {
         self.preview_budget = self.preview_budget.saturating_sub(preview.message.size());
         preview
     }
+
+    fn add_output(&mut self, edge: Option<Text>, branch: Option<&'static str>, message: &Message) {
+        let output = DryRunOutput {
+            edge,
+            branch,
+            message: self.preview(message),
+        };
+        self.trace.steps[self.current_step].outputs.push(output);
+    }
 }
 
 impl GraphObserver for DryRunRecorder<'_> {
@@ -204,14 +213,7 @@ impl GraphObserver for DryRunRecorder<'_> {
     }
 
     fn on_output(&mut self, branch: &'static str, message: &Message) {
-        let message = self.preview(message);
-        self.trace.steps[self.current_step]
-            .outputs
-            .push(DryRunOutput {
-                edge: None,
-                branch: (!branch.is_empty()).then_some(branch),
-                message,
-            });
+        self.add_output(None, (!branch.is_empty()).then_some(branch), message);
     }
 
     fn on_edge(&mut self, edge: usize, _: usize, message: &Message) {
@@ -224,14 +226,7 @@ impl GraphObserver for DryRunRecorder<'_> {
             return;
         }
         let branch = last.branch;
-        let message = self.preview(message);
-        self.trace.steps[self.current_step]
-            .outputs
-            .push(DryRunOutput {
-                edge,
-                branch,
-                message,
-            });
+        self.add_output(edge, branch, message);
     }
 
     fn should_continue(&self) -> bool {

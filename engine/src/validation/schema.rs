@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{
     graph::SchemaDriftPolicy,
-    plan::{DocumentSection, UnparsedKeys, ValidationReport, nearest},
+    plan::{DocumentSection, UnparsedKeys, ValidationReport, nearest, text_of},
 };
 
 /// Prefix of a reference to a schema in the registry.
@@ -125,10 +125,7 @@ pub(super) fn read(
         // The error has already been reported.
         (Some(None), _) => return None,
         (Some(Some(bundled)), _) => bundled.definition.clone(),
-        (None, Some(kind)) => {
-            let text = schema_value.as_str().map(str::to_owned);
-            SchemaDefinition::new(kind, text.unwrap_or_else(|| schema_value.to_string()))
-        }
+        (None, Some(kind)) => SchemaDefinition::new(kind, text_of(schema_value)),
         (None, None) => {
             let kinds = SchemaKind::ALL.map(SchemaKind::as_str).join("`, `");
             let message = format!("`schema_type` is missing; use one of `{kinds}`");

@@ -24,7 +24,7 @@ use crate::{
         CompiledGraph, EvaluationOutput, GraphInput, GraphObserver, GraphTarget, SinkSet,
         operator::OperatorSimulator,
     },
-    plan::{DocumentSection, UnparsedKeys, ValidationReport},
+    plan::{DocumentSection, UnparsedKeys, ValidationReport, text_of},
     primitives::clock,
 };
 
@@ -273,10 +273,7 @@ fn parse_message(
         .and_then(Result::ok)
         .map_or(0, jiff::Timestamp::as_millisecond);
     for (name, value) in metadata {
-        let value = value
-            .as_str()
-            .map_or_else(|| value.to_string(), str::to_owned);
-        message.metadata.set(name, value);
+        message.metadata.set(name, text_of(&value));
     }
     Some(message)
 }

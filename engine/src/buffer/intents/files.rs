@@ -10,12 +10,12 @@ use std::{
     io::{self, Read},
     mem,
     os::unix::fs::FileExt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use hermod_sdk::internal::IntentLog;
 
-use crate::primitives::directory::OpenDirectory;
+use crate::primitives::{directory::OpenDirectory, mutex::Mutex};
 
 const FORMAT: u8 = 1;
 
@@ -81,7 +81,7 @@ impl IntentFiles {
 
     /// Drops intents for messages before the stored cursor.
     pub(super) fn trim(&self, stored_cursor: u64) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.stored_cursor = stored_cursor;
         self.update(&mut state, |files| files.trim(stored_cursor));
     }
@@ -110,15 +110,11 @@ impl IntentFiles {
             "cannot record a sink's writes; after a kill, it may write its last messages again"
         );
     }
-
-    fn lock(&self) -> MutexGuard<'_, IntentState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl IntentLog for IntentFiles {
     fn read(&self) -> Vec<Vec<u8>> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let (files, frames) = match FilePair::open(&self.directory, &self.names) {
             Ok(opened) => opened,
             Err(error) => {
@@ -139,7 +135,7 @@ impl IntentLog for IntentFiles {
     }
 
     fn append(&self, last_seq: u64, intent: &[u8]) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let Some(files) = &mut state.files else {
             return;
         };
@@ -155,7 +151,7 @@ impl IntentLog for IntentFiles {
     }
 
     fn clear(&self) {
-        self.update(&mut self.lock(), FilePair::clear);
+        self.update(&mut self.state.lock(), FilePair::clear);
     }
 }
 
@@ -351,7 +347,7 @@ mod tests {
         log.append(1, b"a");
         log.append(2, b"b");
         let length = stored_bytes(&log);
-        let state = log.lock();
+        let state = log.state.lock();
         let newer = &state.files.as_ref().unwrap().newer;
         newer.file.write_all_at(b"?", length - 1).unwrap();
 
@@ -378,7 +374,7 @@ mod tests {
         let (log, _) = reopen(&directory, 0);
         log.append(1, b"a");
         let read_only = File::open(log.directory.path_of(&log.names[0])).unwrap();
-        log.lock().files.as_mut().unwrap().newer.file = read_only;
+        log.state.lock().files.as_mut().unwrap().newer.file = read_only;
 
         log.append(1, b"b");
         assert!(reopen(&directory, 0).1.is_empty());

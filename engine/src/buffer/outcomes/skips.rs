@@ -59,16 +59,14 @@ impl SkipStore {
             until,
         };
         let value = serde_json::to_vec(&skip).expect("a skip has only a string and a number");
-        let build_batch = || {
-            let mut batch = Batch::new();
+        let build_batch = |batch: &mut Batch| {
             batch.set(&keys::skip(&self.workflow, sink), &value);
             // I8: users skip a backlog to free disk space.
             batch.reserved();
-            batch
         };
         let retry_log = RetryLog::default();
         loop {
-            match self.log.append(build_batch).await {
+            match self.log.write(build_batch).await {
                 Ok(()) => break,
                 Err(error @ LogError::Full(_)) => {
                     if let Some(attempts) = retry_log.record(&error.to_string()) {

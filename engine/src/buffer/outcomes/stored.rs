@@ -91,7 +91,7 @@ impl OutcomeLedger {
             return;
         }
 
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.entries.trim(first_retained);
         let first_page = state.entries.first_page;
         let pages = first_page..first_page + state.entries.pages.len() as u64;

@@ -24,7 +24,7 @@ fn consecutive_deliveries_take_one_entry_per_sink() {
         ledger.record_routed(0, seq..seq + 1, &[]);
         ledger.record_routed(1, seq..seq + 1, &[]);
     }
-    assert_eq!(ledger.lock().entries.pages[0].entries.len(), 2);
+    assert_eq!(ledger.state.lock().entries.pages[0].entries.len(), 2);
     assert_eq!(ledger.evidence("b", 9_999), SinkEvidence::Routed);
     assert_eq!(ledger.evidence("b", 10_000), SinkEvidence::Missing);
 }
@@ -64,6 +64,7 @@ fn restart_forgets_routes_ahead_of_the_cursor_but_not_dead_letters() {
     ledger.record_routed(0, 0..10, &seq_set([1, 6].into_iter()));
     ledger.record_dead_letter(&["a".into()], Some(7), 0);
     ledger
+        .state
         .lock()
         .entries
         .rewind(&BTreeMap::from([("a".into(), 5)]));

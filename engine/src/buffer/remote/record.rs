@@ -1,7 +1,7 @@
 //! What a workflow has left in its remote buffer. This is kept outside that buffer, so that a start
 //! with another buffer notices it (I3).
 
-use hermod_wal::{Batch, Log};
+use hermod_wal::Log;
 use serde::{Deserialize, Serialize};
 
 use crate::storage::{
@@ -65,14 +65,9 @@ impl RemoteBufferRecord {
             return Ok(());
         }
         let key = keys::remote_buffer(workflow);
-        let write = node_log.append(|| {
-            let mut batch = Batch::new();
-            match &record {
-                Some(record) => batch.set(&key, &serde_json::to_vec(record).unwrap_or_default()),
-                None => batch.unset(&key),
-            }
-            batch.reserved();
-            batch
+        let write = node_log.write_reserved(|batch| match &record {
+            Some(record) => batch.set(&key, &serde_json::to_vec(record).unwrap_or_default()),
+            None => batch.unset(&key),
         });
         write.await
     }

@@ -2,40 +2,33 @@
 //!
 //! Entries are ordered by segment, so an unknown start can be found by binary search.
 
-use std::{
-    collections::BTreeMap,
-    ops::Range,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, ops::Range};
 
 use hermod_sdk::{ConnectorError, RemoteLogReader};
 
 use super::entry::RemoteBufferEntry;
+use crate::primitives::mutex::Mutex;
 
 /// Known start offsets, by segment.
 #[derive(Debug, Default)]
 pub(super) struct RemoteSegmentIndex(Mutex<BTreeMap<u64, u64>>);
 
 impl RemoteSegmentIndex {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, u64>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records the start of a segment: it has no entry before `number`, and no earlier segment has
     /// an entry from there on.
     pub(super) fn record(&self, segment: u64, number: u64) {
-        self.lock().insert(segment, number);
+        self.0.lock().insert(segment, number);
     }
 
     /// Removes all segments before `before`.
     pub(super) fn remove_before(&self, before: u64) {
-        let mut starts = self.lock();
+        let mut starts = self.0.lock();
         *starts = starts.split_off(&before);
     }
 
     /// Returns the first indexed segment at or after `from`, and its start.
     pub(super) fn first_from(&self, from: u64) -> Option<(u64, u64)> {
-        let starts = self.lock();
+        let starts = self.0.lock();
         let (segment, start) = starts.range(from..).next()?;
         Some((*segment, *start))
     }
@@ -48,7 +41,7 @@ impl RemoteSegmentIndex {
         segment: u64,
     ) -> Result<Range<u64>, ConnectorError> {
         let (start, mut low, end) = {
-            let starts = self.lock();
+            let starts = self.0.lock();
             let low = starts.range(..segment).next_back();
             let end = starts.range(segment + 1..).next();
             (

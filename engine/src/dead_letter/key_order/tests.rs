@@ -121,7 +121,7 @@ fn ordering_is_tracked_only_during_automatic_replay() {
     let queues = key_ordered_queues();
     queues.stop(&("orders".into(), 0));
     queues.stop(&("orders~a".into(), 1));
-    assert!(queues.lock().is_some());
+    assert!(queues.state.lock().is_some());
     queues.stop(&("orders".into(), 1));
     queues.on_opened(5, &[entry("a", "rejected", 10, None)]);
     assert!(queues.is_idle());

@@ -3,15 +3,15 @@
 //! They are dead-lettered before the rest of their batch is written, which can take as long as an
 //! outage. After a restart in between, they would otherwise be queued and delivered twice.
 
-use std::{
-    collections::HashMap,
-    sync::{Mutex, PoisonError},
-};
+use std::collections::HashMap;
 
 use hermod_sdk::{SinkRecord, Text, fingerprint};
 use hermod_wal::{Batch, Log};
 
-use crate::storage::{cursor::StoredCursor, epoch, keys, settled::SettledRanges};
+use crate::{
+    primitives::mutex::Mutex,
+    storage::{cursor::StoredCursor, epoch, keys, settled::SettledRanges},
+};
 
 /// A record's sequence number, and a hash of what tells it from others with that number.
 pub(super) type WaitingId = (u64, u64);
@@ -59,14 +59,13 @@ impl WaitingRecords {
 
     /// Returns whether an earlier run left any records.
     pub(super) fn has_earlier(&self) -> bool {
-        let earlier = self.earlier.lock();
-        !earlier.unwrap_or_else(PoisonError::into_inner).is_empty()
+        !self.earlier.lock().is_empty()
     }
 
     /// Returns whether an earlier run has dead-lettered a record, which must then be skipped.
     pub(super) fn take_earlier(&self, record: &SinkRecord) -> bool {
         let id = self.id_of(record);
-        let mut earlier = self.earlier.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut earlier = self.earlier.lock();
         let Some(count) = earlier.remove(&id) else {
             return false;
         };

@@ -66,18 +66,11 @@ pub(crate) struct EvaluatedChunk {
 impl EvaluatedChunk {
     /// Splits the chunk into work for each sink.
     pub(crate) fn into_work(self) -> Vec<SinkWork> {
-        let Self {
+        let work = self.records.into_iter().map(|records| SinkWork {
             records,
-            next,
-            position,
-            boundaries,
-            ..
-        } = self;
-        let work = records.into_iter().map(|records| SinkWork {
-            records,
-            next,
-            position: position.clone(),
-            boundaries: boundaries.clone(),
+            next: self.next,
+            position: self.position.clone(),
+            boundaries: self.boundaries.clone(),
             lost: None,
         });
         work.collect()
@@ -652,35 +645,19 @@ impl GraphEvaluator {
     }
 
     fn select_sinks(&self, names: &[Text], enabled_sinks: SinkSet) -> SinkSet {
-        let mut set = SinkSet::default();
-        for (sink, name) in self.sinks.iter().enumerate() {
-            if enabled_sinks.contains(sink) && names.contains(name) {
-                set.insert(sink);
-            }
-        }
-        set
+        enabled_sinks.filter(|sink| names.contains(&self.sinks[sink]))
     }
 
     /// Starts evaluating messages of one version, all below `end`.
     fn begin_version(&mut self, version: &GraphVersion, enabled_sinks: SinkSet, end: u64) {
-        let GraphVersion {
-            graph,
-            counters: graph_counters,
-            ..
-        } = version;
         self.counters
-            .begin(graph, graph_counters, enabled_sinks, end);
-        self.tap_sessions = self.taps.begin_chunk(graph);
+            .begin(&version.graph, &version.counters, enabled_sinks, end);
+        self.tap_sessions = self.taps.begin_chunk(&version.graph);
     }
 
     /// Publishes the counts and tap samples collected since `begin`.
     fn end_version(&mut self, version: Option<&GraphVersion>) {
-        let Some(GraphVersion {
-            graph,
-            counters: graph_counters,
-            ..
-        }) = version
-        else {
+        let Some(version) = version else {
             return;
         };
         self.tap_sessions.drain(..).for_each(TapChunkSession::end);
@@ -688,8 +665,8 @@ impl GraphEvaluator {
         self.out.clear();
         let (metrics, workflow) = (&self.metrics, &*self.workflow);
         self.counters
-            .end(graph_counters, |step_index, processed, errors| {
-                let step = &graph.steps()[step_index];
+            .end(&version.counters, |step_index, processed, errors| {
+                let step = &version.graph.steps()[step_index];
                 let labels = [workflow, &*step.id, step.kind];
                 metrics
                     .node_processed

@@ -12,13 +12,11 @@ use tokio::sync::Mutex;
 
 use super::EvaluatorContext;
 use crate::{
-    buffer::progress::DeliveryProgress,
     dead_letter::{
-        self, APPROVAL, DeadLetterOrigin, DeadLetterQueue, QUARANTINED, QUARANTINED_REPLAY,
-        REROUTED, UNDECODED, store_dead_letters_with,
+        self, APPROVAL, DeadLetterOrigin, QUARANTINED, QUARANTINED_REPLAY, REROUTED, UNDECODED,
+        store_dead_letters,
     },
     graph::{FailureCause, SinkSet, StepFailure},
-    observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
     primitives::{clock, stop::StopReason},
     storage::envelope::ReplayOf,
 };
@@ -64,12 +62,7 @@ impl UnreadableMarks {
 
 /// Stores, counts and logs the failures of one evaluator.
 pub(super) struct FailureRecorder {
-    sinks: Arc<[Text]>,
-    dead_letters: Option<DeadLetterQueue>,
-    progress: Arc<DeliveryProgress>,
-    status: WorkflowStatusReporter,
-    metrics: EngineMetrics,
-    workflow: Text,
+    cx: EvaluatorContext,
     errors: IntCounter,
     /// `None` if steps or decoders may split a message, or treat it differently the next time.
     unreadable_marks: Option<Arc<Mutex<UnreadableMarks>>>,
@@ -107,12 +100,7 @@ impl FailureRecorder {
     pub(super) fn new(cx: &EvaluatorContext) -> Self {
         let stage_labels = [&*cx.workflow, &*cx.source, "transform"];
         Self {
-            sinks: cx.sinks.clone(),
-            dead_letters: cx.dead_letters.clone(),
-            progress: cx.progress.clone(),
-            status: cx.status.clone(),
-            metrics: cx.metrics.clone(),
-            workflow: cx.workflow.clone(),
+            cx: cx.clone(),
             errors: cx.metrics.errors.with_label_values(&stage_labels),
             unreadable_marks: (!cx.versions.computes()).then(|| cx.unreadable_marks.clone()),
             error_log_limit: LogLimit::default(),
@@ -124,9 +112,10 @@ impl FailureRecorder {
     fn is_settled(&self, seq: u64, sinks: &[Text]) -> bool {
         !sinks.is_empty()
             && sinks.iter().all(|id| {
-                let index = self.sinks.iter().position(|sink| sink == id);
+                let index = self.cx.sinks.iter().position(|sink| sink == id);
                 index.is_some_and(|index| {
-                    self.progress
+                    self.cx
+                        .progress
                         .with_settled(index, |settled| settled.contains(seq))
                 })
             })
@@ -148,7 +137,7 @@ impl FailureRecorder {
         // I3: no other evaluator may rely on a dead letter before it is durable.
         let mut stored = marks.lock().await;
         let mut advanced = stored.clone();
-        failures.retain_mut(|failed| advanced.admit(failed, self.sinks.len()));
+        failures.retain_mut(|failed| advanced.admit(failed, self.cx.sinks.len()));
         self.store(failures).await?;
         *stored = advanced;
         Ok(())
@@ -159,7 +148,7 @@ impl FailureRecorder {
             return Ok(());
         };
         self.errors.inc_by(failures.len() as u64);
-        let Some(dead_letters) = self.dead_letters.clone() else {
+        let Some(dead_letters) = self.cx.dead_letters.clone() else {
             return Err(StopReason::failed(format!(
                 "a message failed in a step, and there is no write-ahead log for dead letters: {}",
                 first.failure.reason
@@ -168,7 +157,7 @@ impl FailureRecorder {
         let time_ms = clock::now_ms();
         let mut entries = Vec::with_capacity(failures.len());
         for failed in failures {
-            self.progress.exclude(failed.seq..failed.seq + 1);
+            self.cx.progress.exclude(failed.seq..failed.seq + 1);
             let cause = failed.failure.cause;
             let seq = failed.seq;
             let is_rerouted = failed.is_rerouted;
@@ -178,8 +167,12 @@ impl FailureRecorder {
             }
             self.log(&entry, cause);
             for sink in &entry.sinks {
-                let labels = [&*self.workflow, &**sink];
-                self.metrics.dead_letters.with_label_values(&labels).inc();
+                let labels = [&*self.cx.workflow, &**sink];
+                self.cx
+                    .metrics
+                    .dead_letters
+                    .with_label_values(&labels)
+                    .inc();
             }
             entries.push(entry);
         }
@@ -187,15 +180,13 @@ impl FailureRecorder {
             return Ok(());
         }
 
-        let (status, metrics, workflow) = (&self.status, &self.metrics, &self.workflow);
-        let ledger = Some(self.progress.outcomes());
-        store_dead_letters_with(
+        store_dead_letters(
             &dead_letters,
             &entries,
-            status,
-            metrics,
-            workflow,
-            ledger,
+            &self.cx.status,
+            &self.cx.metrics,
+            &self.cx.workflow,
+            Some(self.cx.progress.outcomes()),
             |_, _| {},
         )
         .await
@@ -216,7 +207,7 @@ impl FailureRecorder {
             _ if failure.is_raw => (UNDECODED, 1),
             _ => ("transform", 1),
         };
-        let sinks = self.sinks.iter().enumerate();
+        let sinks = self.cx.sinks.iter().enumerate();
         let sinks = sinks.filter(|(sink, _)| failure.sinks.contains(*sink));
         dead_letter::DeadLetterEntry {
             sinks: sinks.map(|(_, name)| name.clone()).collect(),
@@ -243,7 +234,7 @@ impl FailureRecorder {
             return;
         };
         let suppressed = (suppressed > 0).then_some(suppressed);
-        let (workflow, id) = (&self.workflow, &entry.message.id);
+        let (workflow, id) = (&self.cx.workflow, &entry.message.id);
         let (origin, reason) = (&entry.origin, &entry.reason);
         match cause {
             FailureCause::Step | FailureCause::Rerouted => tracing::warn!(

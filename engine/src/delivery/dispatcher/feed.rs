@@ -95,13 +95,7 @@ impl SinkFeed {
     ///
     /// Not cancel-safe: a caller that drops the future must stop permanently.
     pub(crate) async fn next(&mut self) -> Result<Option<SinkWork>, StopReason> {
-        if let Some(work) = self.returned.take() {
-            return Ok(Some(work));
-        }
-        if self.catch_up_reader.is_some() {
-            return self.catch_up().await.map(Some);
-        }
-        if let Some(work) = self.try_next() {
+        if let Some(work) = self.next_until(None).await? {
             return Ok(Some(work));
         }
         while let Some(work) = self.queue.recv().await {

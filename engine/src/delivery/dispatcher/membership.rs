@@ -1,9 +1,7 @@
 //! Tracks which sinks are attached to the dispatcher, and how far it has claimed messages.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 use super::SinkWork;
-use crate::graph::SinkSet;
+use crate::{graph::SinkSet, primitives::mutex::Mutex};
 
 /// How a sink gets its work.
 enum SinkAttachment {
@@ -49,48 +47,43 @@ impl DispatcherMembership {
     }
 
     pub(crate) fn claimed(&self) -> u64 {
-        self.lock().claimed
+        self.state.lock().claimed
     }
 
     /// Records that the dispatcher has handed out all work.
     pub(crate) fn mark_complete(&self) {
-        self.lock().is_complete = true;
+        self.state.lock().is_complete = true;
     }
 
     pub(crate) fn is_complete(&self) -> bool {
-        self.lock().is_complete
+        self.state.lock().is_complete
     }
 
     /// Claims everything below `next` and returns the sinks that are currently attached.
     pub(crate) fn claim(&self, next: u64) -> SinkSet {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.claimed = next;
-        let mut attached = SinkSet::default();
-        for (sink, attachment) in state.sinks.iter().enumerate() {
-            if matches!(attachment, SinkAttachment::Attached) {
-                attached.insert(sink);
-            }
-        }
-        attached
+        SinkSet::all(state.sinks.len())
+            .filter(|sink| matches!(state.sinks[sink], SinkAttachment::Attached))
     }
 
     /// Marks a sink as lagging, keeping the work that did not fit into its queue.
     pub(crate) fn detach(&self, sink: usize, work: SinkWork) {
-        if let Some(attachment) = self.lock().sinks.get_mut(sink) {
+        if let Some(attachment) = self.state.lock().sinks.get_mut(sink) {
             *attachment = SinkAttachment::Overflowed(Box::new(work));
         }
     }
 
     /// Marks a sink as lagging, so that it reads the buffer on its own.
     pub(crate) fn mark_lagging(&self, sink: usize) {
-        if let Some(attachment) = self.lock().sinks.get_mut(sink) {
+        if let Some(attachment) = self.state.lock().sinks.get_mut(sink) {
             *attachment = SinkAttachment::Lagging;
         }
     }
 
     /// Takes the work that a lagging sink left behind, if any.
     pub(crate) fn take_overflow(&self, sink: usize) -> Option<SinkWork> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let attachment = state.sinks.get_mut(sink)?;
         if !matches!(attachment, SinkAttachment::Overflowed(_)) {
             return None;
@@ -104,15 +97,11 @@ impl DispatcherMembership {
     /// Reattaches a sink that has caught up to `next`, unless the dispatcher has claimed more.
     /// Returns whether the sink is now attached.
     pub(crate) fn try_attach(&self, sink: usize, next: u64) -> bool {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let caught_up = next == state.claimed;
         if let (true, Some(attachment)) = (caught_up, state.sinks.get_mut(sink)) {
             *attachment = SinkAttachment::Attached;
         }
         caught_up
-    }
-
-    fn lock(&self) -> MutexGuard<'_, MembershipState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use hermod_formats::{Decoder, FormatPrepareFuture};
-use hermod_sdk::{ConnectorError, ErrorPolicy, Message, Text};
+use hermod_sdk::{ErrorPolicy, Message, Text};
 
 use crate::{
     graph::{CompiledGraph, SinkSet},
@@ -47,78 +47,44 @@ pub(super) async fn prepare_encoders(
     Ok(())
 }
 
-/// Retries indefinitely, so that an outage creates no dead letters.
+/// Retries indefinitely, so that an outage creates no dead letters. Backs off while the dependency
+/// is unreachable, and shows the outage in the workflow status.
 async fn prepare_with_retry<'a>(
     prepare: impl Fn() -> Option<FormatPrepareFuture<'a>>,
     action: &str,
     reporter: OutageReporter<'_>,
 ) -> Result<(), StopReason> {
     let context = format!("messages cannot be {action}");
-    let mut outage = DependencyOutage::new(&context, reporter);
+    let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(30));
+    let retry_log = RetryLog::default();
+    let mut is_reported = false;
     while let Some(preparing) = prepare() {
         let Err(error) = preparing.await else { break };
-        // The format reports a permanent error itself when it processes the message.
-        if error.kind().policy() == ErrorPolicy::DeadLetter {
-            break;
-        }
-        outage.wait(&error).await?;
-    }
-    outage.end();
-    Ok(())
-}
-
-/// Backs off while an external dependency is unreachable, and shows the outage in the workflow
-/// status.
-pub(super) struct DependencyOutage<'a> {
-    context: &'a str,
-    reporter: OutageReporter<'a>,
-    backoff: Backoff,
-    retry_log: RetryLog,
-    is_reported: bool,
-}
-
-impl<'a> DependencyOutage<'a> {
-    /// Creates an outage tracker. `context` describes what is blocked in the meantime.
-    pub(super) fn new(context: &'a str, reporter: OutageReporter<'a>) -> Self {
-        Self {
-            context,
-            reporter,
-            backoff: Backoff::new(Duration::from_millis(100), Duration::from_secs(30)),
-            retry_log: RetryLog::default(),
-            is_reported: false,
-        }
-    }
-
-    /// Waits before the next attempt.
-    ///
-    /// # Errors
-    /// Returns [`StopReason`] if retrying cannot help.
-    pub(super) async fn wait(&mut self, error: &ConnectorError) -> Result<(), StopReason> {
-        if error.kind().policy() == ErrorPolicy::Stop {
-            return Err(StopReason::connector(self.context, error));
+        match error.kind().policy() {
+            // The format reports a permanent error itself when it processes the message.
+            ErrorPolicy::DeadLetter => break,
+            ErrorPolicy::Stop => return Err(StopReason::connector(context, &error)),
+            ErrorPolicy::Pause => {}
         }
 
-        let fault = Fault::from(error).within(format_args!("{} yet", self.context));
-        if let Some(attempts) = self.retry_log.record(&fault.text) {
+        let fault = Fault::from(&error).within(format_args!("{context} yet"));
+        if let Some(attempts) = retry_log.record(&fault.text) {
             tracing::warn!(
                 name: "dependency unavailable",
-                workflow = %self.reporter.workflow, kind = error.kind_name(), attempts,
+                workflow = %reporter.workflow, kind = error.kind_name(), attempts,
                 reason = fault.text, cause = fault.cause.name(), "dependency unavailable; retrying"
             );
         }
-        self.reporter.status.set_reason(Some(fault));
-        self.is_reported = true;
+        reporter.status.set_reason(Some(fault));
+        is_reported = true;
         let retry_after = error.retry_after().unwrap_or_default();
-        tokio::time::sleep(retry_after.max(self.backoff.next_delay())).await;
-        Ok(())
+        tokio::time::sleep(retry_after.max(backoff.next_delay())).await;
     }
 
-    /// Clears the outage from the status.
-    pub(super) fn end(&self) {
-        if self.is_reported {
-            self.reporter.status.set_reason(None);
-        }
+    if is_reported {
+        reporter.status.set_reason(None);
     }
+    Ok(())
 }
 
 #[cfg(test)]

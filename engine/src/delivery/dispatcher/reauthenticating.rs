@@ -1,12 +1,12 @@
 //! Recreates a lookup after an authentication failure, so that `${file:…}` secrets are read again.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Lookup, LookupQuery, LookupResult};
 use serde_json::Value;
 
-use crate::plan::LookupFactory;
+use crate::{plan::LookupFactory, primitives::mutex::Mutex};
 
 /// A factory whose lookups are recreated after an [`ErrorKind::ACTION_REQUIRED`] error.
 pub(super) struct ReauthenticatingLookups(pub(super) Arc<dyn LookupFactory>);
@@ -32,16 +32,10 @@ struct ReauthenticatingLookup {
     query: LookupQuery,
 }
 
-impl ReauthenticatingLookup {
-    fn current(&self) -> MutexGuard<'_, Arc<dyn Lookup>> {
-        self.current.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 #[async_trait]
 impl Lookup for ReauthenticatingLookup {
     async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError> {
-        let lookup = self.current().clone();
+        let lookup = self.current.lock().clone();
         lookup.find(keys).await.inspect_err(|error| {
             // An answer that finds no fault with the credentials may concern only this key.
             let may_be_stale = error.is_denied() || error.request_failure().is_none();
@@ -49,16 +43,16 @@ impl Lookup for ReauthenticatingLookup {
                 && may_be_stale
                 && let Ok(fresh) = self.factory.create(&self.query)
             {
-                *self.current() = fresh;
+                *self.current.lock() = fresh;
             }
         })
     }
 
     fn requests_each_key(&self) -> bool {
-        self.current().requests_each_key()
+        self.current.lock().requests_each_key()
     }
 
     fn decimal_comma(&self) -> Option<bool> {
-        self.current().decimal_comma()
+        self.current.lock().decimal_comma()
     }
 }

@@ -7,10 +7,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
     ops::Range,
-    sync::{
-        Mutex, PoisonError,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
     time::Duration,
 };
 
@@ -23,7 +20,7 @@ use crate::{
     dead_letter::NewerRowPolicy,
     delivery::reload::payload_hash,
     graph::{FailureCause, SinkSet, StepFailure},
-    primitives::stop::StopReason,
+    primitives::{mutex::Mutex, stop::StopReason},
     storage::envelope::ReplayTarget,
 };
 
@@ -238,7 +235,7 @@ impl Rerouting {
         missed: &mut Vec<FailedMessage>,
     ) {
         let seq = candidate.entry.seq;
-        let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reported = self.reported.lock();
         let sinks = candidate
             .others
             .filter(|sink| now.count(seq, SinkSet::of(sink)) > 0 && reported.insert((seq, sink)));

@@ -182,7 +182,7 @@ impl<'a> Repetition<'a> {
             entries.retain(|entry| self.may_evaluate(&evidence[(entry.seq - seqs.start) as usize]));
             let (mut work, failed) = self.evaluate(&mut evaluator, entries, last + 1).await?;
             let is_exact = self.keep_delivered(&mut work, seqs.start, &evidence, &failed);
-            if delivery.stops.cut(&mut work.records).is_some() {
+            if delivery.cut_at_stop(&mut work.records).is_some() {
                 return Ok(RepeatEnd::Incomplete(HealingObstacle::OtherOutput));
             }
             // The other messages are still worth having. The mark is durable before the offset passes the gap.
@@ -302,12 +302,7 @@ impl<'a> Repetition<'a> {
             delivery
                 .positions
                 .of_other_streams(sink, factory, delivery.buffer.stream());
-        let mut batcher = SinkBatcher::new(
-            WriterInput::ReadAhead(work),
-            &delivery.plan,
-            factory.spec().partial,
-            factory.terms(),
-        );
+        let mut batcher = SinkBatcher::for_sink(delivery, WriterInput::ReadAhead(work));
         let labels = [&*delivery.workflow, &*delivery.id];
         let healed = delivery
             .reporter

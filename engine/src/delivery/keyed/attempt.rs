@@ -10,10 +10,11 @@ use super::{
     request::{AbandonedRecords, AttemptEnd, KeyedRequest},
 };
 use crate::{
+    buffer::progress::ProgressMark,
     delivery::{
         SinkDelivery,
         judgment::{AttemptVerdict, WriteFailure},
-        pending_batch::{BatchBoundary, PendingBatch, PendingRecord},
+        pending_batch::{PendingBatch, PendingRecord},
         write::JudgedWrite,
     },
     primitives::stop::StopReason,
@@ -189,7 +190,7 @@ fn into_batch(records: Vec<QueuedRecord>) -> (PendingBatch, Vec<RecordTicket>) {
     let next = records.last().map_or(0, |last| last.ticket.id.seq + 1);
     let mut batch = PendingBatch::new(
         Vec::with_capacity(records.len()),
-        BatchBoundary {
+        ProgressMark {
             next,
             position: None,
         },

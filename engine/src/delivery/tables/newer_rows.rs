@@ -7,11 +7,7 @@
 //! An overtaken dead letter is never discarded, as it may have fields that the newer message lacks.
 //! Its replay becomes a dead letter again, unless the user has asked to overwrite the row.
 
-use std::{
-    borrow::Cow,
-    collections::HashSet,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::{borrow::Cow, collections::HashSet};
 
 use hermod_sdk::{
     Batch, ConnectorError, ErrorKind, ErrorPolicy, RecordOutcome, Sink, SinkRecord,
@@ -24,6 +20,7 @@ use super::{
 };
 use crate::{
     dead_letter::{DeadLetterQueue, NewerRowPolicy},
+    primitives::mutex::Mutex,
     storage::resend_mark::ResendMark,
 };
 
@@ -47,13 +44,10 @@ struct BatchConflicts {
 }
 
 impl NewerRowGuard {
-    fn refused(&self) -> MutexGuard<'_, HashSet<(u64, Text)>> {
-        self.refused.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns whether a record that was just rejected is overtaken, so that it must not be retried.
     pub(super) fn take_refusal(&self, record: &SinkRecord) -> bool {
-        self.refused()
+        self.refused
+            .lock()
             .remove(&(record.seq, record.message.id.clone()))
     }
 
@@ -92,7 +86,8 @@ impl NewerRowGuard {
                 } else if matches!(outcome, RecordOutcome::Rejected { .. })
                     && written.contains(&row)
                 {
-                    self.refused()
+                    self.refused
+                        .lock()
                         .insert((record.seq, record.message.id.clone()));
                 }
             }
@@ -216,7 +211,7 @@ impl NewerRowGuard {
         };
         let mut outcomes = vec![retry; batch.records.len()];
 
-        let mut refused = self.refused();
+        let mut refused = self.refused.lock();
         for index in indexes {
             let record = &batch.records[*index];
             refused.insert((record.seq, record.message.id.clone()));

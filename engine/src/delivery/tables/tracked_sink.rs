@@ -5,14 +5,15 @@ use std::sync::{Arc, atomic::Ordering};
 use async_trait::async_trait;
 use hermod_sdk::{
     Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind,
-    MessageMetadata, RecordOutcome, Sink, SinkRecord, SinkWriteResult, TableEventKind, TableNotice,
-    Text, internal::BlockPreload,
+    MessageMetadata, Sink, SinkRecord, SinkWriteResult, TableEventKind, TableNotice, Text,
+    internal::BlockPreload,
 };
 use prometheus::IntCounter;
 
 use super::{SinkTables, newer_rows::write_again, overtaking::OvertakingGuard};
 use crate::{
-    primitives::stop::StopReason, storage::resend_mark::ResendMark, tables::is_table_change,
+    delivery::write::written_messages, primitives::stop::StopReason,
+    storage::resend_mark::ResendMark, tables::is_table_change,
 };
 
 /// A sink whose writes return only once the marks that they cause are durable.
@@ -65,22 +66,10 @@ impl SinkTables {
         notices: &[TableNotice],
     ) {
         let tracker = &self.store.tracker;
-        let written = batch
-            .records
-            .iter()
-            .enumerate()
-            .filter(|(index, _)| match &*result {
-                SinkWriteResult::All => true,
-                SinkWriteResult::Each(outcomes) => {
-                    outcomes.get(*index) == Some(&RecordOutcome::Written)
-                }
-            })
-            .map(|(_, record)| &record.message);
-        let resent: Vec<_> = written
-            .clone()
+        let resent: Vec<_> = written_messages(&batch.records, result)
             .filter_map(|message| Some((message, ResendMark::of(message)?)))
             .collect();
-        tracker.count_written(&self.sink, written);
+        tracker.count_written(&self.sink, written_messages(&batch.records, result));
 
         self.row_versions.record_refills(self, resent).await;
         self.supersede(&batch.records, result, notices).await;

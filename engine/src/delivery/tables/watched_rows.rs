@@ -10,7 +10,7 @@ use crate::{
     buffer::WorkflowBuffer,
     dead_letter::{DeadLetterError, DeadLetterQueue, DeadLetterState},
     primitives::stop::StopReason,
-    storage::envelope::{ReplayOf, ReplayTarget},
+    storage::envelope::ReplayOf,
     tables::is_table_change,
 };
 
@@ -223,10 +223,7 @@ impl WatchedRows {
         let sink_id = tables.sink.clone();
         let reader = task::spawn_blocking(move || {
             source.visit_pending_replays(&scope, |origin, _, target, message| {
-                let (ReplayTarget::Sinks(sinks)
-                | ReplayTarget::Graph(sinks)
-                | ReplayTarget::Decoder(sinks)) = target;
-                if sinks.contains(&sink_id) {
+                if target.sinks().contains(&sink_id) {
                     drop(sender.blocking_send(FailedMessage {
                         seq: origin.seq,
                         rank: ArrivalRank::of(message, Some(origin)),

@@ -1,16 +1,12 @@
 //! A TTL cache of lookup results, shared by all evaluators of a graph.
 
-use std::{
-    collections::HashMap,
-    mem,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, mem, time::Duration};
 
 use hermod_sdk::internal::MemoryBudget;
 use tokio::time::Instant;
 
 use super::KeyLookupOutcome;
+use crate::primitives::mutex::Mutex;
 
 /// Maximum total size of keys and results, in bytes (I9).
 const BYTES_MAX: usize = 64 << 20;
@@ -57,7 +53,7 @@ impl LookupResultCache {
     /// Returns a result unless it has expired.
     pub(super) fn get(&self, key: &[u8]) -> Option<KeyLookupOutcome> {
         let now = Instant::now();
-        let mut generations = self.lock();
+        let mut generations = self.generations.lock();
         if let Some(entry) = generations.young.get(key) {
             return (entry.expires_at > now).then(|| entry.result.clone());
         }
@@ -86,7 +82,7 @@ impl LookupResultCache {
             size,
             expires_at: Instant::now() + ttl,
         };
-        let mut generations = self.lock();
+        let mut generations = self.generations.lock();
         generations.old.remove(key);
         self.insert(&mut generations, key.into(), entry);
     }
@@ -103,12 +99,6 @@ impl LookupResultCache {
         if let Some(replaced) = generations.young.insert(key, entry) {
             generations.young_bytes -= replaced.size;
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, CacheGenerations> {
-        self.generations
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -148,14 +138,14 @@ mod tests {
         for number in 0..1000_u32 {
             cache.put(&number.to_be_bytes(), found(number), 1);
             assert_eq!(cache.get(&0_u32.to_be_bytes()), Some(found(0)));
-            let generations = cache.lock();
+            let generations = cache.generations.lock();
             assert!(generations.young.len() + generations.old.len() <= 10);
         }
         let large = BYTES_MAX / 4;
         for number in 0..10_u32 {
             cache.put(&number.to_be_bytes(), found(number), large);
         }
-        let generations = cache.lock();
+        let generations = cache.generations.lock();
         let entries = generations.young.values().chain(generations.old.values());
         assert!(entries.map(|entries| entries.size).sum::<usize>() <= BYTES_MAX);
     }

@@ -3,7 +3,7 @@
 use hermod_sdk::{Message, StepOutput, Text, TransformError};
 use jiff::Timestamp;
 
-use super::{OperatorInput, OperatorStateStore};
+use super::{OperatorInput, OperatorStateStore, StateEncoder};
 
 /// The optional branch for late events, whose windows have already closed.
 pub(crate) const LATE: &str = "late";
@@ -71,6 +71,13 @@ impl OperatorContext<'_> {
 
     pub(crate) fn put(&mut self, key: &[u8], value: &[u8]) {
         self.store.put(key, value);
+    }
+
+    /// Raises the time that is stored under the key `kind` to `time_ms`.
+    pub(crate) fn raise_time(&mut self, kind: u8, time_ms: i64) {
+        if time_ms > self.store.time_of(kind) {
+            self.put(&[kind], &StateEncoder::default().time(time_ms).into_bytes());
+        }
     }
 
     pub(crate) fn remove(&mut self, key: &[u8]) {

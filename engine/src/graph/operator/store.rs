@@ -15,7 +15,7 @@ use std::{
 
 use bytes::Bytes;
 
-use super::StateEncoder;
+use super::{StateDecoder, StateEncoder};
 use crate::storage::{
     envelope,
     wire::{WireError, WireFieldReader, put_bytes},
@@ -147,6 +147,12 @@ impl OperatorStateStore {
 
     pub(crate) fn get(&self, key: &[u8]) -> Option<&[u8]> {
         self.entries.get(key).map(|slot| &*slot.value)
+    }
+
+    /// Returns the time that is stored under the key `kind`, or `i64::MIN` if there is none.
+    pub(crate) fn time_of(&self, kind: u8) -> i64 {
+        self.get(&[kind])
+            .map_or(i64::MIN, |time| StateDecoder::new(time).time())
     }
 
     /// Returns the first entry at or after `key`.
@@ -404,14 +410,7 @@ impl OperatorStateStore {
     /// Fails if the record is malformed or has an unsupported format.
     pub(crate) fn apply(&mut self, record: &Bytes, seq: u64) -> Result<(), WireError> {
         let mut fields = WireFieldReader::new(record);
-        let format = fields.u8()?;
-        if format == 0 || format > FORMAT {
-            return Err(WireError::Newer {
-                what: "operator state",
-                found: format,
-                supported: FORMAT,
-            });
-        }
+        fields.format("operator state", FORMAT)?;
         while !fields.is_empty() {
             let offset = fields.offset();
             match fields.u8()? {

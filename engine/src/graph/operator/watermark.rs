@@ -244,9 +244,7 @@ impl EventTimeClock {
 
     /// Returns the current watermark, or `i64::MIN` if there is none yet.
     pub(crate) fn watermark(store: &OperatorStateStore) -> i64 {
-        store
-            .get(&[WATERMARK])
-            .map_or(i64::MIN, |bytes| StateDecoder::new(bytes).time())
+        store.time_of(WATERMARK)
     }
 
     /// Returns the event time of an input's slowest channel, or `None` if it is idle or finished.
@@ -321,10 +319,7 @@ impl EventTimeClock {
 
     /// Raises the watermark to `time_ms`, closing everything before it.
     pub(crate) fn close_until(time_ms: i64, cx: &mut OperatorContext<'_>) {
-        if time_ms > Self::watermark(cx.store) {
-            let value = StateEncoder::default().time(time_ms).into_bytes();
-            cx.put(&[WATERMARK], &value);
-        }
+        cx.raise_time(WATERMARK, time_ms);
     }
 }
 

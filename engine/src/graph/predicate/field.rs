@@ -4,6 +4,7 @@ use hermod_sdk::{Message, TransformError, get_path};
 use serde_json::Value;
 
 use super::comparison::FieldValueRef;
+use crate::graph::images;
 
 /// The message fields outside the payload, for error messages.
 pub(super) const MESSAGE_FIELDS: &str =
@@ -57,7 +58,7 @@ impl ConditionField {
             Self::Payload(path) => {
                 let root = match before {
                     Some(before) => before,
-                    None => message.payload.value().map_err(|error| not_json(&error))?,
+                    None => message.payload.value().map_err(images::to_error)?,
                 };
                 return Ok(get_path(root, path).map(FieldValueRef::from));
             }
@@ -75,8 +76,4 @@ impl ConditionField {
         };
         Ok((!text.is_empty()).then_some(FieldValueRef::Text(text)))
     }
-}
-
-fn not_json(error: &hermod_sdk::PayloadParseError) -> TransformError {
-    TransformError::new(error.to_string())
 }

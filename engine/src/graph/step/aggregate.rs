@@ -280,10 +280,7 @@ impl StatefulOperator for AggregateOperator {
         let time_ms = self.clock.event_time(&mut message, cx)?;
         let group = self.grouping.key_for(&mut message)?;
         let input = self.aggregations.input(&message, time_ms, cx);
-        let root = message
-            .payload
-            .value()
-            .map_err(|error| TransformError::new(error.to_string()))?;
+        let root = message.payload.value().map_err(images::to_error)?;
         let mut accumulators = Vec::new();
         self.aggregations
             .accumulate(MessageFields::Parsed(root), &input, &mut accumulators)?;

@@ -21,6 +21,7 @@ use crate::graph::{
     },
     value::CombinedDecimalMark,
 };
+use crate::plan::rename_key;
 
 /// The optional branch for groups that timed out before they were full.
 const INCOMPLETE: &str = "incomplete";
@@ -106,9 +107,7 @@ impl TypedOperator for CollectOperator {
     );
 
     fn translate(config: &mut Map<String, Value>) {
-        if let Some(to) = config.shift_remove("targetField") {
-            config.entry("to").or_insert(to);
-        }
+        rename_key(config, "targetField", "to");
     }
 
     fn from_config(config: CollectConfig) -> Self {
@@ -181,8 +180,7 @@ impl CollectOperator {
             ));
         }
         if let Some(to) = &self.to {
-            let result = to.set(root, Value::Null);
-            result.map_err(|error| TransformError::new(error.to_string()))?;
+            to.set(root, Value::Null).map_err(images::to_error)?;
         }
         Ok(value)
     }
@@ -241,11 +239,13 @@ impl CollectOperator {
         cx.emit(branch, message);
     }
 
-    /// Emits a group that has timed out.
-    fn emit_expired(&self, group: &[u8], cx: &mut OperatorContext<'_>) {
+    /// Emits a group that has timed out, and returns whether there was one.
+    fn emit_expired(&self, group: Option<Vec<u8>>, cx: &mut OperatorContext<'_>) -> bool {
+        let Some(group) = group else { return false };
         let is_incomplete =
             cx.has_output(INCOMPLETE) && self.batching.is_some_and(|(size, _)| size < ITEMS_MAX);
-        self.emit_group(group, if is_incomplete { INCOMPLETE } else { "" }, cx);
+        self.emit_group(&group, if is_incomplete { INCOMPLETE } else { "" }, cx);
+        true
     }
 }
 
@@ -377,25 +377,15 @@ impl StatefulOperator for CollectOperator {
     }
 
     fn expire_overdue(&self, cx: &mut OperatorContext<'_>) -> bool {
-        expiry::first_overdue(cx)
-            .inspect(|group| self.emit_expired(group, cx))
-            .is_some()
+        self.emit_expired(expiry::first_overdue(cx), cx)
     }
 
     fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
-        let expired = expiry::first_expired(cx);
-        if let Some(group) = &expired {
-            self.emit_expired(group, cx);
-        }
-        expired.is_some()
+        self.emit_expired(expiry::first_expired(cx), cx)
     }
 
     fn finish(&self, cx: &mut OperatorContext<'_>) -> bool {
-        let first = expiry::first(cx);
-        if let Some(group) = &first {
-            self.emit_expired(group, cx);
-        }
-        first.is_some()
+        self.emit_expired(expiry::first(cx), cx)
     }
 }
 

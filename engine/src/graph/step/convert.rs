@@ -140,11 +140,11 @@ impl TypedStep for ConvertStep {
 impl Transform for ConvertStep {
     fn apply(
         &self,
-        mut message: Message,
+        message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
         let decimal_mark = DecimalMark::from_message(&message);
-        images::for_each_mut(&mut message, |image, _| {
+        images::change_and_emit(message, outputs, |image, _| {
             for (path, field) in &self.fields {
                 let mut failure = None;
                 field.change(image, &mut |value| {
@@ -165,9 +165,7 @@ impl Transform for ConvertStep {
                 }
             }
             Ok(())
-        })?;
-        outputs.push(message);
-        Ok(())
+        })
     }
 }
 

@@ -7,13 +7,13 @@ use serde_json::{Map, Value, json};
 
 use super::{expiry, group::GroupByFields, typed::TypedOperator};
 use crate::graph::{
-    branch::OutputBranches,
     images,
     lineage::DerivedSchemas,
     numeral::DecimalMark,
     operator::{ExactDecimal, OperatorContext, StatefulOperator},
     value::read_summand,
 };
+use crate::plan::rename_key;
 
 /// Configuration for the `count` step.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
@@ -61,9 +61,7 @@ impl TypedOperator for CountOperator {
     );
 
     fn translate(config: &mut Map<String, Value>) {
-        if let Some(to) = config.shift_remove("outputField") {
-            config.entry("to").or_insert(to);
-        }
+        rename_key(config, "outputField", "to");
         if config
             .shift_remove("operation")
             .is_some_and(|operation| operation == "count")
@@ -81,10 +79,6 @@ impl TypedOperator for CountOperator {
             forget_after: config.forget_after as i64,
         }
     }
-
-    fn branches() -> OutputBranches {
-        OutputBranches::single()
-    }
 }
 
 impl CountOperator {
@@ -93,8 +87,7 @@ impl CountOperator {
             return Ok(ExactDecimal::one());
         };
         let mark = DecimalMark::from_message(message);
-        let root = message.payload.value();
-        let root = root.map_err(|error| TransformError::new(error.to_string()))?;
+        let root = message.payload.value().map_err(images::to_error)?;
         read_summand(get_path(root, path).unwrap_or(&Value::Null), mark)
             .map(Option::unwrap_or_default)
             .map_err(|error| error.at(path))
@@ -133,8 +126,7 @@ impl StatefulOperator for CountOperator {
         if !message.payload.is_empty() {
             let root = images::parse_mut(&mut message.payload, "payload")?;
             let value = parse_number(&sum.to_text()).map_or(Value::Null, Value::Number);
-            let result = self.to.set(root, value);
-            result.map_err(|error| TransformError::new(error.to_string()))?;
+            self.to.set(root, value).map_err(images::to_error)?;
         }
         self.schemas.retype(&self.to, &mut message);
         // Extend the expiry in coarse increments, so that not every message has to move it.

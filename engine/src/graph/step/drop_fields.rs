@@ -73,14 +73,12 @@ impl TypedStep for DropFieldsStep {
 impl Transform for DropFieldsStep {
     fn apply(
         &self,
-        mut message: Message,
+        message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        images::for_each_mut(&mut message, |image, image_name| {
+        images::change_and_emit(message, outputs, |image, image_name| {
             self.drop_from(image, image_name)
-        })?;
-        outputs.push(message);
-        Ok(())
+        })
     }
 }
 
@@ -95,8 +93,7 @@ impl DropFieldsStep {
                 let mut kept = Value::Object(Map::new());
                 for path in paths {
                     if let Some(value) = get_path(image, path) {
-                        let result = set_path(&mut kept, path, value.clone());
-                        result.map_err(|error| TransformError::new(error.to_string()))?;
+                        set_path(&mut kept, path, value.clone()).map_err(images::to_error)?;
                     }
                 }
                 *image = kept;

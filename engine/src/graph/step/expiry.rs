@@ -55,12 +55,7 @@ pub(super) fn store(
 
 /// Records a message's ingest time.
 pub(super) fn observe(time_ms: i64, cx: &mut OperatorContext<'_>) {
-    if time_ms > newest(cx) {
-        cx.put(
-            &[NEWEST],
-            &StateEncoder::default().time(time_ms).into_bytes(),
-        );
-    }
+    cx.raise_time(NEWEST, time_ms);
 }
 
 /// Returns the name of the entry that expires first.
@@ -73,7 +68,7 @@ pub(super) fn first(cx: &OperatorContext<'_>) -> Option<Vec<u8>> {
 pub(super) fn first_expired(cx: &OperatorContext<'_>) -> Option<Vec<u8>> {
     let now = match cx.idle_ms() {
         Some(_) => cx.now_ms(),
-        None => newest(cx),
+        None => cx.store.time_of(NEWEST),
     };
     first_due(now, cx)
 }
@@ -162,9 +157,4 @@ fn due_key(expires_at: i64, name: &[u8]) -> Vec<u8> {
         .time(expires_at)
         .text(name)
         .into_bytes()
-}
-
-fn newest(cx: &OperatorContext<'_>) -> i64 {
-    let newest = cx.get(&[NEWEST]);
-    newest.map_or(i64::MIN, |newest| StateDecoder::new(newest).time())
 }

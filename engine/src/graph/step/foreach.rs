@@ -9,7 +9,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{StepAction, typed::TypedStep};
-use crate::graph::lineage::{SchemaProbe, TraceFields};
+use crate::graph::{
+    images,
+    lineage::{SchemaProbe, TraceFields},
+};
 
 /// Maximum number of messages produced from one message. Sinks receive them in one batch (I9).
 const MESSAGES_MAX: usize = 100_000;
@@ -86,22 +89,18 @@ impl Transform for ForeachStep {
         mut message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        let to_error = |error: &dyn std::fmt::Display| TransformError::new(error.to_string());
         // For a delete, use the before image and emit a delete for each element.
         let is_deleted = message.operation == Operation::Delete && message.payload.is_empty();
         if let Some(before) = message.before.take().filter(|_| is_deleted) {
             message.payload = before.into();
         }
-        let root = message.payload.value().map_err(|error| to_error(&error))?;
+        let root = message.payload.value().map_err(images::to_error)?;
         let Some(items) = self.items(root, is_deleted)? else {
             return Ok(());
         };
         let rest = if self.0.keep_rest {
-            let root = message
-                .payload
-                .value_mut()
-                .map_err(|error| to_error(&error))?;
-            set_path(root, &self.0.field, Value::Null).map_err(|error| to_error(&error))?;
+            let root = message.payload.value_mut().map_err(images::to_error)?;
+            set_path(root, &self.0.field, Value::Null).map_err(images::to_error)?;
             Some(root.clone())
         } else {
             None
@@ -119,8 +118,7 @@ impl Transform for ForeachStep {
             let payload = match &rest {
                 Some(rest) => {
                     let mut document = rest.clone();
-                    set_path(&mut document, &self.0.field, item)
-                        .map_err(|error| to_error(&error))?;
+                    set_path(&mut document, &self.0.field, item).map_err(images::to_error)?;
                     document
                 }
                 None => item,

@@ -6,7 +6,10 @@ use hermod_sdk::{FieldPath, Message, TransformError, get_path, parse_stored_json
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use crate::graph::value::{NullRule, canonical_key};
+use crate::graph::{
+    images,
+    value::{NullRule, canonical_key},
+};
 
 /// Maximum length of a group's values in an ID, in bytes. Longer values are hashed.
 const ID_BYTES: usize = 100;
@@ -90,10 +93,7 @@ impl GroupByFields {
         let root = if self.is_empty() {
             &Value::Null
         } else {
-            message
-                .payload
-                .value()
-                .map_err(|error| TransformError::new(error.to_string()))?
+            message.payload.value().map_err(images::to_error)?
         };
         let field = |path: &str| get_path(root, path).map(Cow::Borrowed);
         Ok(self.group_from(field, nulls, layout))

@@ -121,8 +121,6 @@ impl TypedOperator for JoinOperator {
 
     const DISTINGUISHES_INPUTS: bool = true;
 
-    fn translate(_: &mut Map<String, Value>) {}
-
     fn from_config(config: JoinConfig) -> Self {
         let right = if config.right_on.is_empty() {
             config.on.clone()
@@ -172,12 +170,8 @@ impl JoinOperator {
 
     /// Joins two messages.
     fn pair(&self, left: &Message, right: &Message) -> Result<Message, TransformError> {
-        let to_error = |error: &dyn std::fmt::Display| TransformError::new(error.to_string());
         let mut right_payload = right.payload.clone();
-        let value = right_payload
-            .value()
-            .map_err(|error| to_error(&error))?
-            .clone();
+        let value = right_payload.value().map_err(images::to_error)?.clone();
         let mut message = left.clone();
         message.id = format!("{}/{}", left.id, right.id).into();
         message.before = None;
@@ -189,7 +183,7 @@ impl JoinOperator {
             (&*root, DecimalMark::from_message(left)),
             (&value, DecimalMark::from_message(right)),
         );
-        self.to.set(root, value).map_err(|error| to_error(&error))?;
+        self.to.set(root, value).map_err(images::to_error)?;
         mark.record(&mut message);
 
         self.schemas.retype(&self.to, &mut message);

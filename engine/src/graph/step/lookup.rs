@@ -330,7 +330,6 @@ impl LookupStep {
         value: Value,
     ) -> Result<(), TransformError> {
         let root = images::parse_mut(image, image_name)?;
-        let result = self.to.set(root, value);
-        result.map_err(|error| TransformError::new(error.to_string()))
+        self.to.set(root, value).map_err(images::to_error)
     }
 }

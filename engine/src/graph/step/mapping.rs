@@ -272,14 +272,12 @@ fn called_function(text: &str) -> Option<&str> {
 impl Transform for MappingStep {
     fn apply(
         &self,
-        mut message: Message,
+        message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        images::for_each_mut(&mut message, |image, image_name| {
+        images::change_and_emit(message, outputs, |image, image_name| {
             self.map(image, image_name)
-        })?;
-        outputs.push(message);
-        Ok(())
+        })
     }
 }
 

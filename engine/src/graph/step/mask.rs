@@ -142,15 +142,13 @@ fn hash_key(strategy: MaskStrategy, key: Option<&Secret>) -> Result<Option<Hmac<
 impl Transform for MaskStep {
     fn apply(
         &self,
-        mut message: Message,
+        message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        images::for_each_mut(&mut message, |image, _| {
+        images::change_and_emit(message, outputs, |image, _| {
             self.for_each_match(image, &|value| self.mask_value(value));
             Ok(())
-        })?;
-        outputs.push(message);
-        Ok(())
+        })
     }
 }
 

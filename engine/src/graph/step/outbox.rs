@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{StepAction, typed::TypedStep};
+use crate::{graph::images, plan::text_of};
 
 /// The placeholder in `topic`.
 const ROUTE_VALUE: &str = "{value}";
@@ -124,8 +125,7 @@ impl OutboxStep {
     fn event(&self, mut message: Message) -> Result<Message, TransformError> {
         let config = &self.0;
         let mut payload = message.payload.clone();
-        let row = payload.value();
-        let row = row.map_err(|error| TransformError::new(error.to_string()))?;
+        let row = payload.value().map_err(images::to_error)?;
         let required = |column: &str| {
             let value = text(field(row, column)?);
             value.ok_or_else(|| TransformError::new(format!("outbox column `{column}` is NULL")))
@@ -174,9 +174,5 @@ fn field<'a>(row: &'a Value, column: &str) -> Result<&'a Value, TransformError> 
 }
 
 fn text(value: &Value) -> Option<String> {
-    match value {
-        Value::Null => None,
-        Value::String(text) => Some(text.clone()),
-        other => Some(other.to_string()),
-    }
+    (!value.is_null()).then(|| text_of(value))
 }

@@ -131,22 +131,19 @@ impl Transform for UnpivotStep {
 
 /// Replaces a field with its converted value, if the field exists.
 fn replace(
-    mut message: Message,
+    message: Message,
     config: &PivotConfig,
     outputs: &mut TransformOutputs,
     convert: impl Fn(Value) -> Result<Value, String>,
 ) -> Result<(), TransformError> {
-    images::for_each_mut(&mut message, |image, _| {
+    images::change_and_emit(message, outputs, |image, _| {
         let Some(value) = get_path(image, &config.field) else {
             return Ok(());
         };
         let converted = convert(value.clone())
             .map_err(|reason| TransformError::new(format!("`{}` {reason}", config.field)))?;
-        let result = set_path(image, &config.field, converted);
-        result.map_err(|error| TransformError::new(error.to_string()))
-    })?;
-    outputs.push(message);
-    Ok(())
+        set_path(image, &config.field, converted).map_err(images::to_error)
+    })
 }
 
 impl TraceFields for PivotStep {

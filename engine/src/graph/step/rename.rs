@@ -53,10 +53,10 @@ impl TypedStep for RenameStep {
 impl Transform for RenameStep {
     fn apply(
         &self,
-        mut message: Message,
+        message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        images::for_each_mut(&mut message, |image, image_name| {
+        images::change_and_emit(message, outputs, |image, image_name| {
             images::ensure_object(image, image_name)?;
             // Remove all fields before inserting any, so that names can be swapped.
             let values: Vec<_> = self
@@ -66,14 +66,11 @@ impl Transform for RenameStep {
                 .collect();
             for ((_, to), value) in self.0.iter().zip(values) {
                 if let Some(value) = value {
-                    let result = set_path(image, to, value);
-                    result.map_err(|error| TransformError::new(error.to_string()))?;
+                    set_path(image, to, value).map_err(images::to_error)?;
                 }
             }
             Ok(())
-        })?;
-        outputs.push(message);
-        Ok(())
+        })
     }
 }
 

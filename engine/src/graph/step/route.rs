@@ -15,7 +15,7 @@ use crate::{
         matcher::MessageMatcher,
         script,
     },
-    plan::{DocumentSection, UnparsedKeys, ValidationReport},
+    plan::{DocumentSection, UnparsedKeys, ValidationReport, text_of},
 };
 
 /// The branch for messages that match no condition.
@@ -166,11 +166,7 @@ fn read(
         let mut stored_rule = Map::from_iter([("label".to_owned(), Value::from(label.as_str()))]);
         if program.is_some() {
             let value = rule.value("value").cloned().unwrap_or(Value::Null);
-            values.push(
-                value
-                    .as_str()
-                    .map_or_else(|| value.to_string(), str::to_owned),
-            );
+            values.push(text_of(&value));
             stored_rule.insert("value".to_owned(), value);
         } else if let Some((matcher, normalized)) = read_matcher(&mut rule, field.as_ref(), report)
         {

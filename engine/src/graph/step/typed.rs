@@ -30,11 +30,6 @@ pub(super) trait TypedStep: hermod_sdk::Transform + Sized + 'static {
     /// Returns the invalid key and the reason.
     fn from_config(config: Self::Config) -> Result<Self, (&'static str, String)>;
 
-    /// Returns the output branches.
-    fn branches(&self) -> OutputBranches {
-        OutputBranches::single()
-    }
-
     /// Returns the step's action. A step that changes fields must override this.
     fn into_action(self) -> StepAction {
         StepAction::Transform(Box::new(self))
@@ -53,13 +48,15 @@ pub(super) trait TypedOperator: StatefulOperator + Sized + 'static {
     const DISTINGUISHES_INPUTS: bool = false;
 
     /// Renames Go Hermod keys to their equivalents here.
-    fn translate(given: &mut Map<String, Value>);
+    fn translate(_: &mut Map<String, Value>) {}
 
     /// Builds the operator.
     fn from_config(config: Self::Config) -> Self;
 
     /// Returns the output branches.
-    fn branches() -> OutputBranches;
+    fn branches() -> OutputBranches {
+        OutputBranches::single()
+    }
 }
 
 /// Parses the configuration of a stateful operator.
@@ -81,12 +78,6 @@ pub(super) fn read_stateful<N: TypedOperator>(
     })
 }
 
-/// Describes a stateful operator type.
-pub(super) fn describe_stateful<N: TypedOperator>() -> StepDescription {
-    let (title, summary) = N::ABOUT;
-    describe_config::<N::Config>(title, summary)
-}
-
 /// Parses the configuration of a step.
 pub(super) fn read<N: TypedStep>(
     section: &mut DocumentSection<'_>,
@@ -95,7 +86,7 @@ pub(super) fn read<N: TypedStep>(
     let (config, normalized) = parse_config::<N::Config>(section, report, translate::<N>)?;
     match N::from_config(config) {
         Ok(step) => Some(ConfiguredStep {
-            branches: step.branches(),
+            branches: OutputBranches::single(),
             action: step.into_action(),
             reads_payload: true,
             normalized,
@@ -138,12 +129,6 @@ pub(super) fn parse_config<C: ConnectorConfig>(
             None
         }
     }
-}
-
-/// Describes a step type.
-pub(super) fn describe<N: TypedStep>() -> StepDescription {
-    let (title, summary) = N::ABOUT;
-    describe_config::<N::Config>(title, summary)
 }
 
 /// Describes a step type from its configuration struct.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::typed::TypedStep;
-use crate::graph::schema_gate;
+use crate::{graph::schema_gate, plan::text_of};
 
 /// Configuration for the `validate` step.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
@@ -35,11 +35,7 @@ impl TypedStep for ValidateStep {
     );
 
     fn from_config(config: ValidateConfig) -> Result<Self, (&'static str, String)> {
-        let text = match config.schema {
-            Value::String(text) => text,
-            schema => schema.to_string(),
-        };
-        let definition = SchemaDefinition::new(SchemaKind::Json, text);
+        let definition = SchemaDefinition::new(SchemaKind::Json, text_of(&config.schema));
         let schema = Schema::compile(&definition);
         Ok(Self(schema.map_err(|error| ("schema", error.message))?))
     }

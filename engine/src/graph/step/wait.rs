@@ -9,13 +9,13 @@ use serde_json::{Map, Value, json};
 
 use super::typed::TypedOperator;
 use crate::graph::{
-    branch::OutputBranches,
     operator::{
         OperatorContext, OperatorStateStore, StateDecoder, StateEncoder, StatefulOperator,
         decode_message, encode_message,
     },
     timestamp_at,
 };
+use crate::plan::rename_key;
 
 /// State key prefix for messages, ordered by release time.
 const DUE: u8 = 16;
@@ -65,17 +65,11 @@ impl TypedOperator for WaitOperator {
     );
 
     fn translate(config: &mut Map<String, Value>) {
-        if let Some(duration) = config.shift_remove("duration") {
-            config.entry("for").or_insert(duration);
-        }
+        rename_key(config, "duration", "for");
     }
 
     fn from_config(config: WaitConfig) -> Self {
         Self(config)
-    }
-
-    fn branches() -> OutputBranches {
-        OutputBranches::single()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use crate::import::settings::LegacyConfig;
+use crate::{import::settings::LegacyConfig, plan::rename_key};
 
 /// Keys that hold a database's address and credentials.
 pub(super) const DATABASE_KEYS: &[&str] = &[
@@ -23,13 +23,9 @@ const CONNECTION_STRING_PARTS: [&str; 5] = ["host", "port", "user", "password", 
 /// individual keys.
 pub(super) fn database(config: &mut Map<String, Value>, driver: &str) {
     for key in ["uri", "url", "conn_string"] {
-        if let Some(value) = config.shift_remove(key) {
-            config.entry("connection_string").or_insert(value);
-        }
+        rename_key(config, key, "connection_string");
     }
-    if let Some(user) = config.shift_remove("username") {
-        config.entry("user").or_insert(user);
-    }
+    rename_key(config, "username", "user");
     let Some(address) = config.get("connection_string").and_then(Value::as_str) else {
         return;
     };
@@ -91,17 +87,13 @@ pub(super) fn rabbitmq(config: &mut Map<String, Value>) {
         config.shift_remove(key);
     }
     for (legacy, current) in [("user", "username"), ("dbname", "vhost")] {
-        if let Some(value) = config.shift_remove(legacy) {
-            config.entry(current).or_insert(value);
-        }
+        rename_key(config, legacy, current);
     }
 }
 
 /// Converts an MQTT broker address to the current key and URL scheme.
 pub(super) fn mqtt(config: &mut Map<String, Value>) {
-    if let Some(address) = config.shift_remove("broker_url") {
-        config.entry("url").or_insert(address);
-    }
+    rename_key(config, "broker_url", "url");
     let schemes = [
         ("tcp://", "mqtt://"),
         ("ssl://", "mqtts://"),

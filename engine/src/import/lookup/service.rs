@@ -6,6 +6,7 @@ use super::{ParameterizedTemplate, base_config};
 use crate::import::{
     connector, context::ImportContext, fragment::GraphFragment, settings::LegacyConfig,
 };
+use crate::plan::text_of;
 
 /// Creates a `lookup` step and the HTTP source that it queries.
 pub(in crate::import) fn service(
@@ -126,17 +127,10 @@ fn constant_values(pairs: Vec<(String, String)>) -> Value {
 /// Returns the name-value pairs of the object at `key`.
 fn pairs(settings: LegacyConfig<'_>, key: &str) -> Result<Vec<(String, String)>, String> {
     match settings.json(key) {
-        Some(Value::Object(pairs)) => {
-            let text = |value: &Value| {
-                value
-                    .as_str()
-                    .map_or_else(|| value.to_string(), str::to_owned)
-            };
-            Ok(pairs
-                .iter()
-                .map(|(name, value)| (name.clone(), text(value)))
-                .collect())
-        }
+        Some(Value::Object(pairs)) => Ok(pairs
+            .iter()
+            .map(|(name, value)| (name.clone(), text_of(value)))
+            .collect()),
         None if settings.text(key).is_empty() => Ok(Vec::new()),
         _ => Err(format!("`{key}` must be an object of names and values")),
     }

@@ -48,7 +48,7 @@ pub(super) async fn run(store: &Arc<IdempotencyStore>) -> Result<(), KeyStorageE
     if names.iter().any(|name| store.stream(name).is_some()) {
         let loading = store.clone();
         let state = blocking(move || loading.load()).await?;
-        *store.state() = state;
+        *store.state.lock() = state;
     }
     store.loaded.cancel();
     let interval = Duration::from_millis(store.plan.window_ms).min(EXPIRY_INTERVAL_MAX);
@@ -68,7 +68,7 @@ pub(super) async fn run(store: &Arc<IdempotencyStore>) -> Result<(), KeyStorageE
         }
         is_failing = false;
         tokio::time::sleep(PASS_INTERVAL_MIN).await;
-        let has_keys = store.state().key_count() > 0;
+        let has_keys = store.state.lock().key_count() > 0;
         tokio::select! {
             () = store.maintenance_due.notified() => {}
             () = tokio::time::sleep_until(next_expiry), if has_keys => {}
@@ -118,10 +118,10 @@ impl IdempotencyStore {
         if is_expiry_due {
             self.expire_recent().await?;
         }
-        let unpacked = self.state().unpacked;
+        let unpacked = self.state.lock().unpacked;
         if unpacked >= self.pack_keys() {
             self.pack().await?;
-            self.state().unpacked -= unpacked;
+            self.state.lock().unpacked -= unpacked;
             while self.write_run().await? {
                 self.evict_runs().await?;
             }
@@ -203,7 +203,7 @@ impl IdempotencyStore {
             batch.trim(packed_keys, next);
         });
         commit.await?;
-        self.state().runs = runs.into();
+        self.state.lock().runs = runs.into();
         self.remove_from_recent(&entries).await;
         Ok(true)
     }
@@ -212,7 +212,7 @@ impl IdempotencyStore {
     async fn remove_from_recent(&self, entries: &[KeyEntry]) {
         for entries in entries.chunks(KEYS_PER_LOCK) {
             {
-                let mut state = self.state();
+                let mut state = self.state.lock();
                 for entry in entries {
                     let recent = state.recent.get(&entry.fingerprint);
                     if recent.is_some_and(|key| key.time_ms == entry.time_ms) {
@@ -237,7 +237,7 @@ impl IdempotencyStore {
                 return Ok(());
             };
             let expired_until = self.expired_until(clock::now_ms());
-            let remaining = self.state().key_count() - oldest.key_count();
+            let remaining = self.state.lock().key_count() - oldest.key_count();
             let early_cause = if oldest.extent.newest_ms <= expired_until {
                 None
             } else if remaining >= self.plan.max_keys || runs.len() > RUNS_MAX {
@@ -264,7 +264,7 @@ impl IdempotencyStore {
                     "evicting idempotency keys before their window ends; to keep them longer, {remedy}"
                 );
             }
-            let mut state = self.state();
+            let mut state = self.state.lock();
             (state.runs, state.evicted_until_ms) = (rest.into(), evicted_until_ms);
         }
     }
@@ -273,7 +273,7 @@ impl IdempotencyStore {
     async fn expire_recent(&self) -> Result<(), KeyStorageError> {
         let expired_until = self.expired_until(clock::now_ms());
         let is_expired = |key: &RecentKey| key.time_ms <= expired_until;
-        if !self.state().recent.values().any(is_expired) {
+        if !self.state.lock().recent.values().any(is_expired) {
             return Ok(());
         }
         let [new_keys, packed_keys, _] = keys::key_streams(&self.workflow);
@@ -299,7 +299,7 @@ impl IdempotencyStore {
                 trim.await?;
             }
         }
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.recent.retain(|_, key| !is_expired(key));
         let capacity = state.recent.len() * 2;
         state.recent.shrink_to(capacity);
@@ -361,7 +361,7 @@ impl IdempotencyStore {
 
     /// Returns the runs, and the time up to which keys were evicted early.
     fn manifest(&self) -> (Vec<Arc<KeyRun>>, i64) {
-        let state = self.state();
+        let state = self.state.lock();
         (state.runs.to_vec(), state.evicted_until_ms)
     }
 

@@ -68,14 +68,8 @@ pub(super) fn decode(record: &Bytes) -> Result<Vec<KeyEntry>, WireError> {
 /// Checks the format byte, and returns a reader for the rest.
 pub(super) fn versioned(bytes: &Bytes) -> Result<WireFieldReader<'_>, WireError> {
     let mut reader = WireFieldReader::new(bytes);
-    match reader.u8()? {
-        FORMAT => Ok(reader),
-        found => Err(WireError::Newer {
-            what: "a record of idempotency keys",
-            found,
-            supported: FORMAT,
-        }),
-    }
+    reader.format("a record of idempotency keys", FORMAT)?;
+    Ok(reader)
 }
 
 /// Returns the sequence numbers of a stream's durable records.

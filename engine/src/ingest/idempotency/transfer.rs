@@ -3,7 +3,7 @@
 use std::{ops::Range, time::Duration};
 
 use bytes::Bytes;
-use hermod_wal::{Batch, Log, StreamId};
+use hermod_wal::{Log, StreamId};
 
 use super::{
     IdempotencyStore, KeyLookupError, RUN_KEYS_MAX, RecentKey,
@@ -89,14 +89,11 @@ impl StoredKeys {
         if streams.iter().all(Option::is_none) {
             return Ok(());
         }
-        let removal = log.append(|| {
-            let mut batch = Batch::new();
+        let removal = log.write_reserved(|batch| {
             for stream in streams.iter().flatten() {
                 batch.remove(*stream);
             }
             batch.unset(&keys::key_manifest(&self.workflow));
-            batch.reserved();
-            batch
         });
         removal.await
     }
@@ -108,7 +105,7 @@ impl IdempotencyStore {
         let mut entries = records::decode(record).map_err(KeyStorageError::from)?;
         let has_room = async {
             self.loaded.cancelled().await;
-            while self.state().recent.len() >= RECENT_KEYS_MAX {
+            while self.state.lock().recent.len() >= RECENT_KEYS_MAX {
                 tokio::time::sleep(WAIT_INTERVAL).await;
             }
         };
@@ -116,7 +113,7 @@ impl IdempotencyStore {
         has_room.map_err(|_| KeyLookupError::Overloaded)?;
         let expired_until = self.expired_until(clock::now_ms());
         let runs = {
-            let state = self.state();
+            let state = self.state.lock();
             entries.retain(|entry| {
                 entry.time_ms > expired_until && !state.recent.contains_key(&entry.fingerprint)
             });
@@ -138,7 +135,7 @@ impl IdempotencyStore {
             }
         });
         write.await?;
-        let mut state = self.state();
+        let mut state = self.state.lock();
         for entry in entries {
             // Their messages are not in this buffer.
             let key = RecentKey {

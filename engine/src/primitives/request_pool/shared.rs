@@ -1,9 +1,6 @@
 //! A request pool in which tasks wait for their turn.
 
-use std::{
-    pin::pin,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::pin::pin;
 
 use tokio::{
     sync::Notify,
@@ -11,6 +8,7 @@ use tokio::{
 };
 
 use super::{AttemptKind, PoolOptions, RequestPool};
+use crate::primitives::mutex::Mutex;
 
 pub(crate) struct SharedRequestPool {
     pool: Mutex<RequestPool>,
@@ -39,7 +37,7 @@ impl SharedRequestPool {
             released.as_mut().enable();
 
             let due = {
-                let mut pool = self.lock();
+                let mut pool = self.pool.lock();
                 let now = Instant::now();
                 let due = pool.next_start(kind);
                 if due.is_some_and(|due| due <= now) {
@@ -54,22 +52,18 @@ impl SharedRequestPool {
             }
         }
     }
-
-    fn lock(&self) -> MutexGuard<'_, RequestPool> {
-        self.pool.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl RequestPermit<'_> {
     /// Records the request's outcome, and frees its slot.
     pub(crate) fn finish<T>(self, record: impl FnOnce(&mut RequestPool) -> T) -> T {
-        record(&mut self.0.lock())
+        record(&mut self.0.pool.lock())
     }
 }
 
 impl Drop for RequestPermit<'_> {
     fn drop(&mut self) {
-        self.0.lock().release();
+        self.0.pool.lock().release();
         self.0.released.notify_waiters();
     }
 }

@@ -3,12 +3,12 @@
 
 use std::{
     collections::HashMap,
-    sync::{MutexGuard, PoisonError},
+    sync::MutexGuard,
     time::{Duration, Instant},
 };
 
 use bytes::Bytes;
-use hermod_wal::{Batch, Log};
+use hermod_wal::Log;
 use tokio_util::sync::CancellationToken;
 
 use super::Engine;
@@ -56,8 +56,7 @@ impl Engine {
     }
 
     fn lock_cluster_logs(&self) -> MutexGuard<'_, Vec<ClusterLog>> {
-        let logs = &self.inner.cluster_logs;
-        logs.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.cluster_logs.lock()
     }
 
     /// Takes over a workflow whose data is in a replicated log, and continues where its previous
@@ -123,8 +122,7 @@ impl Engine {
     }
 
     fn exports(&self) -> MutexGuard<'_, HashMap<String, Instant>> {
-        let exports = &self.inner.exports;
-        let mut exports = exports.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut exports = self.inner.exports.lock();
         exports.retain(|_, read_at| read_at.elapsed() < EXPORT_TIMEOUT);
         exports
     }
@@ -144,11 +142,7 @@ impl Engine {
             let reason = "its data changed while it was being copied";
             return Err(MigrationError::Source(reason.to_owned()));
         }
-        let removal = log.append(|| {
-            let mut batch = Batch::new();
-            migration::remove_workflow(log.log(), workflow, &mut batch);
-            batch
-        });
+        let removal = log.write(|batch| migration::remove_workflow(log.log(), workflow, batch));
         removal.await?;
         self.exports().remove(workflow);
         self.inner.dead_letter_queues.remove(workflow);

@@ -1,6 +1,6 @@
 //! Removes what the engine holds for a deleted workflow.
 
-use hermod_wal::{Batch, Log};
+use hermod_wal::Log;
 
 use super::Engine;
 use crate::{
@@ -67,7 +67,8 @@ pub async fn begin_incarnation(
     };
     let key = keys::applied_tombstone(deletion.workflow);
     let value = serde_json::to_vec(&deletion.tombstone).unwrap_or_default();
-    write_reserved(&log, |batch| batch.set(&key, &value)).await
+    // I8: a deletion must work on a full disk, which it may be meant to free.
+    log.write_reserved(|batch| batch.set(&key, &value)).await
 }
 
 /// Removes a workflow's data from the node's log at an operator's request, except orphaned buffers.
@@ -130,7 +131,7 @@ impl Engine {
 async fn discard_orphans(log: &DataLog, deletion: WorkflowDeletion<'_>) -> Result<(), LogError> {
     for buffer in orphaned::backlogs(log.log()) {
         if deletion.discards_orphan(log.log(), &buffer) {
-            write_reserved(log, |batch| {
+            log.write_reserved(|batch| {
                 orphaned::remove_buffer(log.log(), &buffer.scope, batch);
             })
             .await?;
@@ -168,7 +169,7 @@ async fn remove_data(log: &DataLog, workflow: &str, fate: DataFate) -> Result<bo
         return Ok(false);
     }
 
-    write_reserved(log, |batch| {
+    log.write_reserved(|batch| {
         migration::remove_workflow(log.log(), workflow, batch);
     })
     .await?;
@@ -183,13 +184,4 @@ async fn remove_data(log: &DataLog, workflow: &str, fate: DataFate) -> Result<bo
 
 fn open_dead_letters(log: &Log, workflow: &str) -> u64 {
     DeadLetterQueue::open(log, workflow).map_or(0, |queue| queue.count())
-}
-
-/// I8: a deletion must work on a full disk, which it may be meant to free.
-async fn write_reserved(log: &DataLog, build: impl Fn(&mut Batch)) -> Result<(), LogError> {
-    migration::write(log, |batch| {
-        build(batch);
-        batch.reserved();
-    })
-    .await
 }

@@ -24,7 +24,6 @@ use tokio::{
 use super::{Engine, dead_letter_compaction::workflows_with_dead_letters};
 use crate::{
     buffer::{
-        migration,
         orphaned::{self, BufferBacklog},
         retention,
     },
@@ -214,15 +213,15 @@ impl ErasureTrimmer {
                 .await?;
         if first_retained > first {
             self.ensure_not_exporting(&buffer.workflow)?;
-            migration::write(&log.log, |batch| {
-                // I17: a sink that has gone back in time may have moved its cursor back meanwhile.
-                let cursor = orphaned::backlog(log.log.log(), &buffer.scope)
-                    .filter(|current| current.stream == buffer.stream)
-                    .map_or(0, |current| current.cursor);
-                batch.trim(stream, Seq(first_retained.min(cursor)));
-                batch.reserved();
-            })
-            .await?;
+            log.log
+                .write_reserved(|batch| {
+                    // I17: a sink that has gone back in time may have moved its cursor back meanwhile.
+                    let cursor = orphaned::backlog(log.log.log(), &buffer.scope)
+                        .filter(|current| current.stream == buffer.stream)
+                        .map_or(0, |current| current.cursor);
+                    batch.trim(stream, Seq(first_retained.min(cursor)));
+                })
+                .await?;
         }
         Ok(())
     }

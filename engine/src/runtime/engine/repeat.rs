@@ -7,7 +7,7 @@ use crate::{
     dead_letter::DeadLetterQueue,
     storage::{
         keys,
-        log::{DataLog, LogError},
+        log::{DataLog, LogError, stored_number},
     },
 };
 
@@ -49,20 +49,19 @@ pub enum RepeatScope {
 /// Fails, and changes nothing, if the log rejects the write.
 pub async fn start_over(log: &Log, workflow: &str, scope: RepeatScope) -> Result<(), LogError> {
     let count = repeats(log, workflow) + 1;
-    migration::write(&DataLog::new(log.clone()), |batch| {
+    let data_log = DataLog::new(log.clone());
+    let write = data_log.write(|batch| {
         match scope {
             RepeatScope::Progress => remove_progress(log, workflow, batch),
             RepeatScope::Everything => migration::remove_workflow(log, workflow, batch),
         }
         batch.set(&keys::repeats(workflow), &count.to_le_bytes());
-    })
-    .await
+    });
+    write.await
 }
 
 fn repeats(log: &Log, workflow: &str) -> u64 {
-    log.register(&keys::repeats(workflow))
-        .and_then(|bytes| bytes.first_chunk().copied())
-        .map_or(0, u64::from_le_bytes)
+    stored_number(log, &keys::repeats(workflow)).unwrap_or(0)
 }
 
 fn remove_progress(log: &Log, workflow: &str, batch: &mut Batch) {

@@ -15,7 +15,7 @@ use sha2::{Digest as _, Sha256};
 use super::Engine;
 use crate::{
     buffer::{
-        migration::{self, MigrationError, write},
+        migration::{self, MigrationError},
         orphaned::{self, BufferBacklog},
         parking::ParkedStream,
     },
@@ -182,10 +182,8 @@ async fn copy_backlog(
     }
 
     // The backlog exists only once it has its registers.
-    Ok(write(target, |batch| {
-        copy_registers(copy, backlog, &scope, &name, batch);
-    })
-    .await?)
+    let registers = target.write(|batch| copy_registers(copy, backlog, &scope, &name, batch));
+    Ok(registers.await?)
 }
 
 async fn copy_stream(
@@ -196,19 +194,22 @@ async fn copy_stream(
     name: &str,
 ) -> Result<(), MigrationError> {
     if let Some(incomplete) = target.log().find_stream(name) {
-        write(target, |batch| batch.remove(incomplete)).await?;
+        target.write(|batch| batch.remove(incomplete)).await?;
     }
     let stream = target.log().stream(name).map_err(LogError::from)?;
-    write(target, |batch| batch.start_at(stream, Seq(seqs.start))).await?;
+    target
+        .write(|batch| batch.start_at(stream, Seq(seqs.start)))
+        .await?;
 
     while !seqs.is_empty() {
         let records = read(copy, original, seqs.start).await?;
-        write(target, |batch| {
-            for record in &records {
-                batch.append(stream, record);
-            }
-        })
-        .await?;
+        target
+            .write(|batch| {
+                for record in &records {
+                    batch.append(stream, record);
+                }
+            })
+            .await?;
         seqs.start += records.len() as u64;
     }
     Ok(())
@@ -268,15 +269,16 @@ async fn move_dead_letters(
     // Kept dead letters precede the stream, so they are shared if its first record is.
     let shares_kept = shared > stored_range(copy, &name).start
         || shares_kept_streams(copy, surviving, workflow).await?;
-    write(&DataLog::new(copy.clone()), |batch| {
-        batch.trim(stream, Seq(shared));
-        if shares_kept {
-            for (register, _) in copy.registers(&keys::kept_index(workflow, "")) {
-                batch.unset(&register);
+    DataLog::new(copy.clone())
+        .write(|batch| {
+            batch.trim(stream, Seq(shared));
+            if shares_kept {
+                for (register, _) in copy.registers(&keys::kept_index(workflow, "")) {
+                    batch.unset(&register);
+                }
             }
-        }
-    })
-    .await?;
+        })
+        .await?;
 
     let Some(queue) = DeadLetterQueue::open(copy, workflow) else {
         return Ok(0);

@@ -35,7 +35,9 @@ use crate::{
         status::WorkflowStatusReporter,
     },
     plan::ExecutionPlan,
-    primitives::{clock, compute::ComputePool, gates::GatedFormat, limits::EngineLimits},
+    primitives::{
+        clock, compute::ComputePool, gates::GatedFormat, limits::EngineLimits, mutex::Mutex,
+    },
     runtime::{
         options::EngineOptions,
         takeover::{StartError, WorkflowTakeover},
@@ -101,7 +103,7 @@ impl Pipeline {
             checkpoint: std::sync::OnceLock::new(),
             operator_statuses: Arc::default(),
             tables,
-            dead_letter_census: std::sync::Mutex::default(),
+            dead_letter_census: Mutex::default(),
             drain: watch::Sender::new(None),
             abort: CancellationToken::new(),
             stopped,
@@ -145,7 +147,7 @@ impl Pipeline {
             intents,
             gates: resources.gates,
             parked: takeover.recovered.lots,
-            attempts: std::sync::Mutex::new(takeover.recovered.attempts),
+            attempts: Mutex::new(takeover.recovered.attempts),
             key_history: takeover.key_history,
             healing_steps: takeover.healing_steps,
             replay_tally: resources.replay_tally,

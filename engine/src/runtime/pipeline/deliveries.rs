@@ -1,9 +1,6 @@
 //! Starts the dispatcher and the writers of a workflow's sinks.
 
-use std::{
-    mem,
-    sync::{Arc, PoisonError},
-};
+use std::{mem, sync::Arc};
 
 use hermod_sdk::{
     ResumeMode, SinkContext, SinkOwnership,
@@ -145,7 +142,9 @@ impl Pipeline {
             key_settings: plan.options.key_settings,
             key_history: self.key_history.clone(),
             lot: self.parked.get(index).cloned(),
-            attempts: (self.attempts.lock().unwrap_or_else(PoisonError::into_inner))
+            attempts: self
+                .attempts
+                .lock()
                 .get_mut(index)
                 .map(mem::take)
                 .unwrap_or_default(),

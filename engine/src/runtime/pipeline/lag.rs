@@ -1,10 +1,6 @@
 //! Samples how long each sink's oldest message has waited, and what for.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use hermod_sdk::Text;
 use tokio::time::{Instant, sleep};
@@ -15,7 +11,7 @@ use crate::{
     graph::stateful_kind,
     observe::lag::{BacklogSample, BacklogTrend, Bottleneck, BottleneckKind, WorkflowLag},
     plan::BufferPlan,
-    primitives::{clock, stop::StopReason},
+    primitives::{clock, mutex::Mutex, stop::StopReason},
 };
 
 /// Interval between samples while messages wait.
@@ -36,12 +32,6 @@ const UNREAD_GAUGES: [&str; 3] = ["lag_records", "messages_behind", "entries_beh
 /// The latest sample of each sink, or `None` if it keeps up.
 #[derive(Default)]
 pub(super) struct SinkLags(Mutex<Vec<Option<SinkLag>>>);
-
-impl SinkLags {
-    fn lock(&self) -> MutexGuard<'_, Vec<Option<SinkLag>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 #[derive(Clone)]
 pub(super) struct SinkLag {
@@ -75,7 +65,7 @@ pub(super) async fn monitor(shared: Arc<PipelineShared>) -> Result<(), StopReaso
         }
 
         let is_busy = lags.iter().flatten().any(|lag| lag.age_ms() > 0);
-        *shared.lags.lock() = lags;
+        *shared.lags.0.lock() = lags;
         sleep(if is_busy {
             BUSY_INTERVAL
         } else {
@@ -188,7 +178,7 @@ async fn ingest_time(shared: &PipelineShared, seq: u64) -> Option<i64> {
 
 impl PipelineShared {
     pub(super) fn sink_lag(&self, sink: usize) -> Option<SinkLag> {
-        let lag = self.lags.lock().get(sink)?.clone()?;
+        let lag = self.lags.0.lock().get(sink)?.clone()?;
         let has_backlog = self.progress.backlog(sink, self.buffer.bounds().1) > 0;
         (has_backlog && lag.age_ms() >= LAG_MS_MIN && !self.stopped.is_cancelled()).then_some(lag)
     }

@@ -1,13 +1,7 @@
 //! Drops the oldest messages of a queue that has `max_age_ms` or `max_backlog_bytes`, so that absent
 //! workers cannot fill the workflow's quota (I13). It is a skip, and is counted as one too (I3).
 
-use std::{
-    collections::VecDeque,
-    mem,
-    ops::Range,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::VecDeque, mem, ops::Range, sync::Arc, time::Duration};
 
 use hermod_sdk::{Text, internal::QueueSettings};
 use hermod_wal::{
@@ -23,7 +17,7 @@ use crate::{
         parking::{ParkedReadError, ParkedStream},
     },
     observe::metrics::EngineMetrics,
-    primitives::{clock, stop::StopReason},
+    primitives::{clock, mutex::Mutex, stop::StopReason},
     storage::{envelope, parked},
 };
 
@@ -122,7 +116,7 @@ async fn measure(
 
     let meter = meter.clone();
     let until = tokio::task::spawn_blocking(move || {
-        let mut meter = meter.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut meter = meter.lock();
         meter.end_of_excess(backlog)
     });
     let until = until.await.unwrap_or_else(|error| Err(error.into()));

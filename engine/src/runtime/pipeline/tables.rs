@@ -2,7 +2,7 @@
 
 use std::{
     mem,
-    sync::{Arc, LazyLock, PoisonError},
+    sync::{Arc, LazyLock},
     time::Duration,
 };
 
@@ -117,12 +117,7 @@ async fn count_dead_letters(
     shared: &PipelineShared,
     queue: &DeadLetterQueue,
 ) -> Result<(), StopReason> {
-    let latest = || {
-        shared
-            .dead_letter_census
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-    };
+    let latest = || shared.dead_letter_census.lock();
     let mut census = mem::take(&mut *latest());
     census
         .update(queue, shared.tables.tracker.tables_max())

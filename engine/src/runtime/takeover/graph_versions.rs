@@ -14,7 +14,7 @@ use crate::{
     delivery::dispatcher::GraphVersions,
     graph::{backlog_obstacle, stateful_kind},
     plan::{ExecutionPlan, GraphDocument},
-    storage::keys,
+    storage::{keys, log::stored_number},
 };
 
 /// Maximum bytes of a graph version per register.
@@ -48,10 +48,7 @@ impl GraphHistory {
             );
         }
 
-        let backlog_update = log
-            .register(&keys::backlog_update(scope))
-            .and_then(|bytes| bytes.first_chunk().copied())
-            .map_or(0, u64::from_le_bytes);
+        let backlog_update = stored_number(log, &keys::backlog_update(scope)).unwrap_or(0);
         Ok(Self {
             versions,
             backlog_update,

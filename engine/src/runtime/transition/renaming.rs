@@ -51,31 +51,28 @@ impl Transition {
             }
         }
 
-        log.append(|| {
+        log.write_reserved(|batch| {
             let log = log.log();
-            let mut batch = Batch::new();
-            renames.record(&plan.id, &mut batch);
+            renames.record(&plan.id, batch);
             for (from, to) in self.renames() {
                 move_all(
                     log,
                     |sink| keys::overtaken(&plan.id, sink, ""),
                     from,
                     to,
-                    &mut batch,
+                    batch,
                 );
             }
             for (from, to) in &moved {
-                move_progress(log, scope, from, to, &mut batch);
+                move_progress(log, scope, from, to, batch);
             }
             if !moved.is_empty() {
-                graphs.record(log, scope, &mut batch);
-                former.record(log, scope, &mut batch);
+                graphs.record(log, scope, batch);
+                former.record(log, scope, batch);
             }
             if let Some(routes) = &routes {
-                routes.record(&plan.id, &mut batch);
+                routes.record(&plan.id, batch);
             }
-            batch.reserved();
-            batch
         })
         .await?;
 

@@ -15,7 +15,10 @@ use crate::{
     graph::routes::routes,
     plan::ExecutionPlan,
     runtime::takeover::{StartError, graph_versions::GraphHistory, read_former_steps},
-    storage::{cursor::StoredCursor, epoch, held, keys, parked, sink_renames::SinkRenames},
+    storage::{
+        cursor::StoredCursor, epoch, held, keys, log::stored_number, parked,
+        sink_renames::SinkRenames,
+    },
 };
 
 /// All that a [`Transition`](super::Transition) depends on, besides the new version.
@@ -70,10 +73,7 @@ impl BacklogState {
         state.end = bounds.next.0;
         state.has_only_replays = ReplayBuffer::has_only_replays(scope);
         state.graphs = GraphHistory::read(log, scope)?;
-        state.followed_order = log
-            .register(&keys::followed_order(scope))
-            .and_then(|bytes| bytes.first_chunk().copied())
-            .map_or(0, u64::from_le_bytes);
+        state.followed_order = stored_number(log, &keys::followed_order(scope)).unwrap_or(0);
 
         let mut parked_records = BTreeMap::<Text, u64>::new();
         for info in parked::streams(log, &state.stream) {

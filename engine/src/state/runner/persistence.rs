@@ -159,19 +159,9 @@ impl OperatorRunnerInner {
                 .await?;
             return Ok(seq);
         }
-        let append = |is_reserved| {
-            self.setup.log.append(move || {
-                let mut batch = hermod_wal::Batch::new();
-                fill_batch(&mut batch);
-                if is_reserved {
-                    batch.reserved();
-                }
-                batch
-            })
-        };
-        match append(false).await {
+        match self.setup.log.write(fill_batch).await {
             // Use the reserve: the operator's input can only be trimmed after this write.
-            Err(LogError::Full(_)) => append(true).await?,
+            Err(LogError::Full(_)) => self.setup.log.write_reserved(fill_batch).await?,
             result => result?,
         }
         Ok(seq)

@@ -1,6 +1,6 @@
 //! Exposes a stateful operator to its workflow as a sink.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_sdk::{
@@ -55,7 +55,7 @@ impl SinkFactory for OperatorRunner {
                 input_tracker: InputTracker::new(self.0.setup.operator.inputs.clone()),
                 late_events: 0,
             }));
-            let mut slot = self.0.state.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut slot = self.0.state.lock();
             *slot = Some(state.clone());
             drop(slot);
             let timer = TaskGroup::new();

@@ -17,6 +17,7 @@ use hermod_sdk::internal::OptionSchema;
 use serde_json::{Map, Value};
 
 use super::Edition;
+use crate::plan::text_of;
 
 /// The edition that includes the `x-new` defaults.
 const CREATION_DEFAULTS_SINCE: u64 = 2;
@@ -106,10 +107,7 @@ impl Edition {
 
 impl fmt::Display for EditionChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let value = self
-            .value
-            .as_str()
-            .map_or_else(|| self.value.to_string(), str::to_owned);
+        let value = text_of(&self.value);
         write!(
             f,
             "`edition: {}` would set `{}: {value}`",

@@ -86,8 +86,8 @@ impl GraphEvaluator {
 
         let reason = self
             .evictable_flows(enabled_sinks)
-            .find(|(_, flow)| flow.step_eviction.is_requested(seq))
-            .map(|(_, flow)| flow.step_eviction.complete("its lookup had no result yet"));
+            .find(|flow| flow.step_eviction.is_requested(seq))
+            .map(|flow| flow.step_eviction.complete("its lookup had no result yet"));
         if let Some(reason) = reason {
             let input = GraphInput {
                 message: entry.message.clone(),
@@ -118,17 +118,14 @@ impl GraphEvaluator {
 
     /// Sets or clears the message that an operator can unblock. It holds up all of these sinks.
     pub(super) fn offer_eviction(&self, seq: Option<u64>, sinks: SinkSet) {
-        for (_, flow) in self.evictable_flows(sinks) {
+        for flow in self.evictable_flows(sinks) {
             flow.step_eviction.offer(seq.map(|seq| seq..=seq));
         }
     }
 
-    fn evictable_flows(&self, sinks: SinkSet) -> impl Iterator<Item = (usize, &FlowControl)> {
-        self.flows
-            .iter()
-            .map(|flow| &**flow)
-            .enumerate()
-            .filter(move |(sink, _)| self.may_evict && sinks.contains(*sink))
+    fn evictable_flows(&self, sinks: SinkSet) -> impl Iterator<Item = &FlowControl> {
+        let evictable = sinks.iter().filter(|_| self.may_evict);
+        evictable.map(|sink| &*self.flows[sink])
     }
 }
 

@@ -138,12 +138,7 @@ impl GraphEvaluator {
     }
 
     fn is_settled(&self, seq: u64, sinks: SinkSet) -> bool {
-        !sinks.is_empty()
-            && self
-                .settled
-                .iter()
-                .enumerate()
-                .all(|(sink, settled)| !sinks.contains(sink) || settled.contains(seq))
+        !sinks.is_empty() && sinks.iter().all(|sink| self.settled[sink].contains(seq))
     }
 
     fn has_version(&self, entry: &BufferEntry, version: &GraphVersion) -> bool {
