@@ -48,6 +48,17 @@ pub enum FileFindingSeverity {
     Warning,
 }
 
+impl FileFindingSeverity {
+    /// Returns the severity of a finding that is either a warning or an error.
+    pub fn new(is_warning: bool) -> Self {
+        if is_warning {
+            Self::Warning
+        } else {
+            Self::Error
+        }
+    }
+}
+
 /// An error or warning about a file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct FileFinding {
@@ -102,6 +113,14 @@ impl DocumentSyntaxError {
             line: Some(line),
             pointer: String::new(),
             message: message.into(),
+        }
+    }
+
+    /// Creates an error about the key at `pointer`.
+    fn at_key(line: usize, pointer: String, message: impl Into<String>) -> Self {
+        Self {
+            pointer,
+            ..Self::at(line, message)
         }
     }
 }
@@ -599,7 +618,7 @@ pub fn files_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 /// Appends an escaped key to a JSON pointer.
-fn child_pointer(pointer: &str, name: &str) -> String {
+pub(crate) fn child_pointer(pointer: &str, name: &str) -> String {
     format!("{pointer}/{}", name.replace('~', "~0").replace('/', "~1"))
 }
 

@@ -213,6 +213,20 @@ impl ApiClient {
         self.request(Method::POST, path).send()
     }
 
+    /// Sends a POST request with a JSON body.
+    pub fn post_json(
+        &self,
+        path: &[&str],
+        body: &impl Serialize,
+    ) -> Result<ClientResponse, CommandError> {
+        self.request(Method::POST, path).body(body).send()
+    }
+
+    /// Sends a DELETE request without a precondition.
+    pub fn delete(&self, path: &[&str]) -> Result<ClientResponse, CommandError> {
+        self.request(Method::DELETE, path).send()
+    }
+
     /// Fetches an object, or returns `None` if it does not exist.
     pub fn find(&self, path: &[&str]) -> Result<Option<ClientResponse>, CommandError> {
         match self.get(path) {
@@ -350,10 +364,7 @@ impl<'a> ApiRequestBuilder<'a> {
     /// Fails if the server rejects the request or no response is received. If a change may have
     /// been applied anyway, the failure says so.
     pub fn send(self) -> Result<ClientResponse, CommandError> {
-        self.client
-            .runtime
-            .block_on(self.exchange())
-            .map(|result| result.0)
+        self.send_with_headers().map(|(response, _)| response)
     }
 
     /// Sends the request and also returns the response headers.

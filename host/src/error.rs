@@ -27,6 +27,15 @@ pub enum ProcessExit {
 }
 
 impl ProcessExit {
+    /// Returns `Success` if the condition holds, and otherwise `Failed`.
+    pub fn success_if(condition: bool) -> Self {
+        if condition {
+            Self::Success
+        } else {
+            Self::Failed
+        }
+    }
+
     pub(crate) fn code(self) -> u8 {
         match self {
             Self::Success => 0,

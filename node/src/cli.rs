@@ -132,7 +132,7 @@ enum CliCommand {
     Status(workflow::StatusArgs),
     Logs(logs::LogsArgs),
     Queue(queue::QueueArgs),
-    /// Start a server with the web UI; unlike plain `hermod`, it runs workflows unless `--mode` says otherwise
+    /// Start a server with the web UI. Unlike plain `hermod`, it runs workflows by default
     Serve,
     /// Print the version
     Version,

@@ -9,6 +9,7 @@ pub(crate) mod duration;
 pub(crate) mod error;
 pub(crate) mod fitness;
 pub(crate) mod identity;
+pub(crate) mod mutex;
 pub(crate) mod node_id;
 pub(crate) mod vacancy;
 pub(crate) mod worker_record;

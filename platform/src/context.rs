@@ -14,9 +14,10 @@ use hermod_host::admin::dead_letters::{self, LocalDeadLetters};
 use hermod_model::document::{BundleRef, ConnectorRef};
 use hermod_sdk::internal::Opaque;
 use hermod_storage::{
-    Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Store, StoreKey,
+    Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Store, StoreError, StoreKey,
+    StoreObject,
     internal::{connection_key, connection_of, object_name},
-    registry::MetadataRegistry,
+    registry::{MetadataRegistry, RegistryError},
 };
 use hermod_wal::Log;
 use serde_json::{Map, Value};
@@ -127,6 +128,24 @@ impl PlatformContext {
         &self.metadata.store
     }
 
+    /// Reads an object from the local replica, which may be out of date.
+    pub(crate) async fn local_object(
+        &self,
+        key: &ObjectKey,
+    ) -> Result<Option<StoreObject>, StoreError> {
+        self.store().get(key, ReadConsistency::Local).await
+    }
+
+    /// Lists the settings whose IDs start with `prefix`, from the local replica.
+    pub(crate) async fn local_settings(
+        &self,
+        prefix: &str,
+    ) -> Result<Vec<StoreObject>, RegistryError> {
+        self.registry()
+            .list_by_prefix(ObjectKind::Setting, prefix, ReadConsistency::Local)
+            .await
+    }
+
     /// Returns the time by which a node that is shutting down must have stopped delivering. The
     /// first call starts the clock.
     pub(crate) fn drain_deadline(&self) -> Instant {
@@ -142,6 +161,12 @@ impl PlatformContext {
         lease.ok().flatten()
     }
 
+    /// Returns the node that holds a workflow's unexpired lease, according to the local replica.
+    pub(crate) async fn owner_node(&self, workflow: &str) -> Option<u64> {
+        let lease = self.lease(workflow).await?;
+        Some(lease.live_owner(self.store().now_ms())?.node)
+    }
+
     /// Returns whether another node owns the workflow, or did when it last ran. If so, this node's
     /// data for it is superseded.
     pub(crate) async fn runs_elsewhere(&self, workflow: &str) -> bool {
@@ -149,6 +174,13 @@ impl PlatformContext {
         // The leader of a buffer group has the current data, whoever ran the workflow last.
         self.engine.cluster_log(workflow).is_none()
             && lease.is_some_and(|lease| lease.node != self.owner.node)
+    }
+
+    /// Returns whether a workflow is known to have its data in the cluster buffer.
+    pub(crate) async fn is_placed(&self, workflow: &str) -> bool {
+        placement::is_placed(self.registry(), workflow)
+            .await
+            .unwrap_or(false)
     }
 
     /// Returns the log in which this node has a workflow's data.

@@ -33,11 +33,8 @@ pub(crate) async fn wait_for_workflows(
             let status = context.registry().find(ObjectKind::Status, id).await;
             let is_completed = status
                 .is_ok_and(|status| status.is_some_and(|s| s.text("state") == Some("completed")));
-            let lease = context.lease(id).await;
-            let owner = lease
-                .as_ref()
-                .and_then(|lease| lease.live_owner(context.store().now_ms()));
-            let runs_elsewhere = owner.is_some_and(|owner| owner.node != context.owner.node);
+            let owner = context.owner_node(id).await;
+            let runs_elsewhere = owner.is_some_and(|node| node != context.owner.node);
             if is_stopped || is_local || is_completed || runs_elsewhere {
                 break;
             }

@@ -53,6 +53,11 @@ impl HttpProblem {
         }
     }
 
+    /// Creates a 503 problem that tells the client when to try again.
+    pub(crate) fn unavailable(code: ErrorCode, detail: impl Into<String>, wait: Duration) -> Self {
+        Self::new(code, StatusCode::SERVICE_UNAVAILABLE, detail).retry_after(Some(wait))
+    }
+
     /// Sets the `Retry-After` delay.
     pub(crate) fn retry_after(mut self, wait: Option<Duration>) -> Self {
         self.retry_after = wait;
@@ -113,6 +118,12 @@ impl HttpProblem {
     /// Closes the connection after the response, because the request was not fully read.
     pub(crate) fn close_connection(mut self) -> Self {
         self.close = true;
+        self
+    }
+
+    /// Like [`close_connection`](Self::close_connection), if the condition holds.
+    pub(crate) fn close_connection_if(mut self, condition: bool) -> Self {
+        self.close |= condition;
         self
     }
 

@@ -17,13 +17,13 @@ use serde_json::Value;
 use super::{
     context::ApiContext,
     dto::{NotificationTestResponse, SilenceAlertRequest, UnpagedList},
-    error::{invalid_at, not_found},
+    error::{error_at, invalid_at, node_unavailable, not_found, reject_if_any},
     request::{ApiRequest, ApiResponse},
     workflow::redact::redact_for_caller,
 };
-use crate::{ErrorCode, http::problem::HttpProblem};
+use crate::http::problem::HttpProblem;
 
-async fn load_all<T: DeserializeOwned>(
+pub(super) async fn load_all<T: DeserializeOwned>(
     context: &ApiContext,
     prefix: &str,
 ) -> Result<Vec<T>, HttpProblem> {
@@ -153,10 +153,7 @@ pub(super) async fn send_test(
     };
     let entry = request.audit(AuditKind::NotificationTest).draft(&key);
     context.registry.record(entry).await?;
-    let sender = NotificationSender::new().map_err(|error| {
-        let status = hyper::StatusCode::SERVICE_UNAVAILABLE;
-        HttpProblem::new(ErrorCode::NodeUnavailable, status, error)
-    })?;
+    let sender = NotificationSender::new().map_err(node_unavailable)?;
     let now_ms = context.registry.store().now_ms();
     let results = sender
         .test(now_ms, &NotificationSettings::new(decrypted))
@@ -207,26 +204,13 @@ pub(crate) async fn validate_setting(
                 .ok_or_else(|| invalid_at("/value", "must be a duration such as `90d`"));
         }
         super::oidc::SETTING => {
-            let errors = super::oidc::check(value);
-            return if errors.is_empty() {
-                Ok(())
-            } else {
-                Err(super::error::invalid(errors))
-            };
+            return reject_if_any(super::oidc::check(value));
         }
         _ => None,
     };
     let setting_errors = setting_errors.into_iter().flatten();
     let errors: Vec<_> = setting_errors
-        .map(|error| crate::diagnostic::DocumentDiagnostic {
-            pointer: format!("/value{}", error.pointer),
-            message: error.message,
-            warning: false,
-        })
+        .map(|error| error_at(format!("/value{}", error.pointer), error.message))
         .collect();
-    if errors.is_empty() {
-        Ok(())
-    } else {
-        Err(super::error::invalid(errors))
-    }
+    reject_if_any(errors)
 }

@@ -20,7 +20,7 @@ use super::{
     connection::{new_id, prepare},
     connector_kind::{CONNECTION_LISTS, config_schema, object_kind},
     context::ApiContext,
-    error::{conflict, errors_only, invalid, invalid_at, precondition_failed},
+    error::{conflict, errors_only, invalid_at, precondition_failed, reject_if_any},
     named_connection::definition,
     ownership,
     request::{ApiRequest, ApiResponse},
@@ -216,9 +216,7 @@ pub(super) async fn save(
     attach_connections(&context.registry, &mut combined).await?;
     context.platform.cluster.wait_for_new_members().await;
     let errors = errors_only(context.platform.workflows.validate(&combined));
-    if !errors.is_empty() {
-        return Err(invalid(errors));
-    }
+    reject_if_any(errors)?;
     // An imported workflow does not run until it is started.
     let starts =
         operation == BundleOperation::Create && BundleRef::from(&combined).workflow().is_active();
@@ -426,9 +424,6 @@ async fn prepare_connections(
             }
         }
     }
-    if errors.is_empty() {
-        Ok(connections)
-    } else {
-        Err(invalid(errors))
-    }
+    reject_if_any(errors)?;
+    Ok(connections)
 }

@@ -20,7 +20,7 @@ use super::{
     draft::StoredDraft,
     dto::{ConnectionView, DependentWorkflows, StoredMetadata, WithDocument},
     endpoints,
-    error::{conflict, errors_only, invalid, invalid_at, not_found, precondition_failed},
+    error::{conflict, errors_only, invalid_at, not_found, precondition_failed, reject_if_any},
     etag::etag,
     filter::list_filtered,
     request::{ApiRequest, ApiResponse},
@@ -132,9 +132,7 @@ pub(crate) async fn prepare(
             .connectors
             .validate_connection(direction, &full_document),
     );
-    if !errors.is_empty() {
-        return Err(invalid(errors));
-    }
+    reject_if_any(errors)?;
     Ok(document)
 }
 

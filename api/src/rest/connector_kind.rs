@@ -4,7 +4,7 @@ use hermod_model::document::ConnectorRef;
 use hermod_storage::ObjectKind;
 use serde_json::{Map, Value};
 
-use super::context::ApiContext;
+use super::{context::ApiContext, secret};
 use crate::platform::ConnectorDirection;
 
 /// The source and sink lists of a bundle.
@@ -28,10 +28,7 @@ pub(crate) fn config_schema<'a>(
     document: &Map<String, Value>,
 ) -> Option<&'a Value> {
     let kind = ConnectorRef::from(document).kind();
-    let mut connectors = context.platform.connectors.connectors().iter();
-    let descriptor =
-        connectors.find(|connector| connector.direction == direction && connector.kind == kind);
-    descriptor.map(|connector| &connector.schema)
+    secret::schema(context.platform.connectors.connectors(), direction, kind)
 }
 
 /// The lists of a bundle that can hold secrets. A named connection has the schema of a sink.

@@ -6,7 +6,10 @@ use std::{
     sync::{Arc, LazyLock, OnceLock},
 };
 
-use hermod_storage::registry::MetadataRegistry;
+use hermod_storage::{
+    ObjectKind, Revision,
+    registry::{AuditAction, MetadataRegistry, RegistryEntity, RegistryError},
+};
 use serde_json::Value;
 use tokio::sync::Semaphore;
 
@@ -28,6 +31,22 @@ pub(crate) struct ApiContext {
     /// For a scoped token, this registry can write only the objects in scope.
     pub(super) registry: MetadataRegistry,
     pub(super) services: Arc<ApiServices>,
+}
+
+impl ApiContext {
+    /// Returns a stored workflow, or fails if it does not exist.
+    pub(super) async fn workflow(&self, id: &str) -> Result<RegistryEntity, RegistryError> {
+        self.registry.get(ObjectKind::Workflow, id).await
+    }
+
+    /// Records an action on a workflow in the audit log.
+    pub(super) async fn audit_workflow(
+        &self,
+        id: &str,
+        action: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        self.registry.record(action.draft_of("workflow", id)).await
+    }
 }
 
 impl Deref for ApiContext {

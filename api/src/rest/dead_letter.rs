@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hermod_storage::internal::AuditKind;
-use hermod_storage::{ObjectKind, registry::AuditAction};
+use hermod_storage::registry::AuditAction;
 
 use super::{
     context::ApiContext,
@@ -21,10 +21,7 @@ pub(crate) async fn list(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    context
-        .registry
-        .get(ObjectKind::Workflow, request.id())
-        .await?;
+    context.workflow(request.id()).await?;
     let param = |name| request.query_param(name).map(str::to_owned);
     let can_see_payloads = may_see_payloads(&request);
     let query = DeadLetterQuery {
@@ -60,10 +57,7 @@ pub(crate) async fn read(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    context
-        .registry
-        .get(ObjectKind::Workflow, request.id())
-        .await?;
+    context.workflow(request.id()).await?;
     let seq = request.path_number("seq")?;
     let dead_letter = context
         .platform
@@ -84,18 +78,12 @@ async fn audited_selection(
     request: &ApiRequest,
     action: AuditKind,
 ) -> Result<DeadLetterSelection, HttpProblem> {
-    context
-        .registry
-        .get(ObjectKind::Workflow, request.id())
-        .await?;
+    context.workflow(request.id()).await?;
     let selection: DeadLetterSelection = request.body()?;
     validate_selection(&selection)?;
     let audit = request.audit(action);
     let audit = with_selection(audit, &selection);
-    context
-        .registry
-        .record(audit.draft_of("workflow", request.id()))
-        .await?;
+    context.audit_workflow(request.id(), &audit).await?;
     Ok(selection)
 }
 
@@ -156,10 +144,7 @@ pub(crate) async fn groups(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    context
-        .registry
-        .get(ObjectKind::Workflow, request.id())
-        .await?;
+    context.workflow(request.id()).await?;
     let workflow = Some(request.id());
     let groups = context
         .platform
@@ -187,10 +172,7 @@ pub(crate) async fn replay_one(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    context
-        .registry
-        .get(ObjectKind::Workflow, request.id())
-        .await?;
+    context.workflow(request.id()).await?;
     let (node, seq) = (request.path_param("node"), request.path_number("seq")?);
     let body: DeadLetterReplayRequest = request.body()?;
     let payload = body.message.map(decode_payload).transpose()?;
@@ -199,8 +181,7 @@ pub(crate) async fn replay_one(
         .with("node", node)
         .with("seqs", vec![seq])
         .with("payload_changed", payload.is_some());
-    let entry = audit.draft_of("workflow", request.id());
-    context.registry.record(entry).await?;
+    context.audit_workflow(request.id(), &audit).await?;
     let result = context
         .platform
         .dead_letters

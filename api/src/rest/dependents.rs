@@ -16,7 +16,7 @@ use super::{
     connector_kind::CONNECTION_LISTS,
     context::ApiContext,
     deferred_versions,
-    error::{errors_only, forbidden, invalid},
+    error::{error_at, errors_only, forbidden, reject_if_any},
     request::ApiRequest,
 };
 use crate::{diagnostic::DocumentDiagnostic, http::problem::HttpProblem};
@@ -66,10 +66,7 @@ pub(super) async fn check_change(
         workflows.remove(id);
     }
     for id in workflows.iter().filter(|id| Some(id.as_str()) != except) {
-        let errors = new_errors(context, id, changes).await?;
-        if !errors.is_empty() {
-            return Err(invalid(errors));
-        }
+        reject_if_any(new_errors(context, id, changes).await?)?;
         // Validation does not yield, and a sink may be used by thousands of workflows.
         tokio::task::yield_now().await;
     }
@@ -108,10 +105,9 @@ async fn new_errors(
                 .all(|existing| existing.message != error.message)
         });
     }
-    let describe = |error: DocumentDiagnostic| DocumentDiagnostic {
-        pointer: String::new(),
-        message: format!("this would break workflow `{workflow}`: {}", error.message),
-        warning: false,
+    let describe = |error: DocumentDiagnostic| {
+        let message = format!("this would break workflow `{workflow}`: {}", error.message);
+        error_at("", message)
     };
     Ok(errors.into_iter().map(describe).collect())
 }

@@ -13,7 +13,7 @@ use super::{
     connector_kind::LISTS_WITH_SECRETS,
     context::ApiContext,
     dto::UnpagedList,
-    error::{invalid, not_found},
+    error::{not_found, reject_if_any},
     request::{ApiRequest, ApiResponse},
     secret::{DraftSecrets, mask_sealed},
 };
@@ -93,11 +93,7 @@ impl StoredDraft {
                 }
             }
         }
-        if errors.is_empty() {
-            Ok(())
-        } else {
-            Err(invalid(errors))
-        }
+        reject_if_any(errors)
     }
 
     /// Returns the document with its secrets masked (I10).

@@ -54,11 +54,39 @@ pub(crate) fn invalid(errors: Vec<DocumentDiagnostic>) -> HttpProblem {
 
 /// Returns a 422 for a single invalid value.
 pub(crate) fn invalid_at(pointer: &str, message: impl Into<String>) -> HttpProblem {
-    invalid(vec![DocumentDiagnostic {
-        pointer: pointer.to_owned(),
+    invalid(vec![error_at(pointer, message)])
+}
+
+/// Fails with a 422 unless there are no errors.
+pub(crate) fn reject_if_any(errors: Vec<DocumentDiagnostic>) -> Result<(), HttpProblem> {
+    if errors.is_empty() {
+        Ok(())
+    } else {
+        Err(invalid(errors))
+    }
+}
+
+/// Returns the diagnostic for an invalid value.
+pub(crate) fn error_at(
+    pointer: impl Into<String>,
+    message: impl Into<String>,
+) -> DocumentDiagnostic {
+    DocumentDiagnostic {
+        pointer: pointer.into(),
         message: message.into(),
         warning: false,
-    }])
+    }
+}
+
+/// Returns a 503 for something that this node cannot do at present.
+pub(crate) fn node_unavailable(detail: impl Into<String>) -> HttpProblem {
+    let status = StatusCode::SERVICE_UNAVAILABLE;
+    HttpProblem::new(ErrorCode::NodeUnavailable, status, detail)
+}
+
+/// Returns a 503 for a failure of the random number generator.
+pub(crate) fn random_unavailable() -> HttpProblem {
+    node_unavailable("the system random number generator is unavailable")
 }
 
 /// Maps a failed `If-Match` precondition to 412, or to 404 if the object no longer exists.
@@ -170,11 +198,8 @@ impl From<platform::PlatformError> for HttpProblem {
             PlatformErrorKind::Missing => not_found(error.message),
             PlatformErrorKind::Conflict => conflict(error.message),
             PlatformErrorKind::Invalid => invalid_at("", error.message),
-            PlatformErrorKind::Unavailable => {
-                let status = StatusCode::SERVICE_UNAVAILABLE;
-                Self::new(ErrorCode::NodeUnavailable, status, error.message)
-                    .retry_after(Some(error.retry_after.unwrap_or(RETRY_AFTER)))
-            }
+            PlatformErrorKind::Unavailable => node_unavailable(error.message)
+                .retry_after(Some(error.retry_after.unwrap_or(RETRY_AFTER))),
             PlatformErrorKind::Unknown => Self::new(
                 ErrorCode::StoreUnknown,
                 StatusCode::GATEWAY_TIMEOUT,
@@ -197,11 +222,7 @@ impl From<PrepareSecretsError> for HttpProblem {
 pub(crate) fn password_problem(error: PasswordError, pointer: &str) -> HttpProblem {
     match error {
         PasswordError::Length | PasswordError::Name => invalid_at(pointer, error.to_string()),
-        PasswordError::Busy => {
-            let status = StatusCode::SERVICE_UNAVAILABLE;
-            HttpProblem::new(ErrorCode::NodeUnavailable, status, error.to_string())
-                .retry_after(Some(RETRY_AFTER))
-        }
+        PasswordError::Busy => node_unavailable(error.to_string()).retry_after(Some(RETRY_AFTER)),
         PasswordError::Failed => {
             tracing::error!("cannot hash password");
             let status = StatusCode::INTERNAL_SERVER_ERROR;
@@ -218,10 +239,8 @@ pub(crate) fn errors_only(mut diagnostics: Vec<DocumentDiagnostic>) -> Vec<Docum
 
 /// Responds with 422 and the problems of a configuration.
 pub(crate) fn invalid_config(problems: &hermod_sdk::ConfigProblems) -> HttpProblem {
-    let errors = problems.iter().map(|problem| DocumentDiagnostic {
-        pointer: problem.pointer.clone(),
-        message: problem.message.clone(),
-        warning: false,
-    });
+    let errors = problems
+        .iter()
+        .map(|problem| error_at(problem.pointer.clone(), problem.message.clone()));
     invalid(errors.collect())
 }

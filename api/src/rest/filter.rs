@@ -15,21 +15,9 @@ use super::{
 };
 use crate::http::problem::HttpProblem;
 
-pub(super) const fn parameter(
-    name: &'static str,
-    kind: ParameterKind,
-    summary: &'static str,
-) -> QueryParameter {
-    QueryParameter {
-        name,
-        kind,
-        summary,
-        is_required: false,
-    }
-}
-
-const TAG: QueryParameter = parameter("tag", ParameterKind::Text, "Only objects with this tag");
-const FAVORITE: QueryParameter = parameter(
+const TAG: QueryParameter =
+    QueryParameter::new("tag", ParameterKind::Text, "Only objects with this tag");
+const FAVORITE: QueryParameter = QueryParameter::new(
     "favourite",
     ParameterKind::Flag,
     "Only the caller's favorites (`true`), or only other objects (`false`)",
@@ -39,7 +27,7 @@ const FAVORITE: QueryParameter = parameter(
 pub(crate) const WORKFLOW_FILTERS: &[QueryParameter] = &[
     TAG,
     FAVORITE,
-    parameter(
+    QueryParameter::new(
         "active",
         ParameterKind::Flag,
         "Only enabled workflows (`true`), or only stopped ones (`false`)",
@@ -50,7 +38,7 @@ pub(crate) const WORKFLOW_FILTERS: &[QueryParameter] = &[
 pub(crate) const CONNECTION_FILTERS: &[QueryParameter] = &[
     TAG,
     FAVORITE,
-    parameter("type", ParameterKind::Text, "Only connectors of this type"),
+    QueryParameter::new("type", ParameterKind::Text, "Only connectors of this type"),
 ];
 
 /// The document fields used for filtering. They are user input and may have any type.

@@ -9,13 +9,14 @@ use hermod_history::{
 };
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
-    AuditEntry, AuditQuery, ObjectKind, ReadConsistency,
+    AuditEntry, AuditQuery,
     internal::UNCHANGED,
     registry::{ConnectorReferences, RegistryError},
 };
 use serde_json::{Map, Value};
 
 use super::{
+    alert::load_all,
     context::ApiContext,
     error::invalid_at,
     request::{ApiRequest, ApiResponse},
@@ -137,7 +138,7 @@ async fn audit_events(
             .map(|kind| query(kind, None))
             .collect(),
         Some(id) => {
-            let connections = match context.registry.get(ObjectKind::Workflow, id).await {
+            let connections = match context.workflow(id).await {
                 Ok(entity) => ConnectorReferences::of(&entity.document).keys(),
                 Err(RegistryError::Missing(_)) => Vec::new(),
                 Err(error) => return Err(error.into()),
@@ -264,14 +265,8 @@ async fn alerts(
     workflow: Option<&str>,
     (from_ms, until_ms): (u64, u64),
 ) -> Result<Vec<Alert>, HttpProblem> {
-    let stored = context.registry.list_by_prefix(
-        ObjectKind::Setting,
-        ALERT_KEY_PREFIX,
-        ReadConsistency::Local,
-    );
-    let stored = stored.await?.into_iter();
-    let alerts = stored.filter_map(|object| serde_json::from_slice::<Alert>(&object.document).ok());
-    let matching = alerts.filter(|alert| {
+    let alerts: Vec<Alert> = load_all(context, ALERT_KEY_PREFIX).await?;
+    let matching = alerts.into_iter().filter(|alert| {
         let overlaps = alert.since_ms < until_ms
             && alert
                 .solved_ms

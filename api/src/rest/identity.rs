@@ -195,12 +195,16 @@ fn bearer(header: &HeaderValue) -> &str {
 }
 
 fn cookie(headers: &HeaderMap) -> Option<(&str, &str)> {
+    let (user, token) = find_cookie(headers, COOKIE_NAME)?.split_once(':')?;
+    (is_username(user) && is_token(token)).then_some((user, token))
+}
+
+/// Returns the value of the first cookie with this name.
+pub(crate) fn find_cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     let cookies = headers.get_all(COOKIE).into_iter();
-    let mut pairs = cookies
+    cookies
         .filter_map(|value| value.to_str().ok())
         .flat_map(|text| text.split(';'))
-        .filter_map(|pair| pair.trim().split_once('='));
-    let (_, value) = pairs.find(|(name, _)| *name == COOKIE_NAME)?;
-    let (user, token) = value.split_once(':')?;
-    (is_username(user) && is_token(token)).then_some((user, token))
+        .filter_map(|pair| pair.trim().split_once('='))
+        .find_map(|(key, value)| (key == name).then_some(value))
 }

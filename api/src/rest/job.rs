@@ -48,10 +48,7 @@ pub(crate) async fn start(
     context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    context
-        .registry
-        .get(ObjectKind::Workflow, call.id())
-        .await?;
+    context.workflow(call.id()).await?;
     let body: JobRequest = call.body()?;
     validate_selection(&body.which)?;
     if body.correct.is_some() && body.action == JobAction::Discard {

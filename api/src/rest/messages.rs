@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use hermod_engine::internal::ResendJobRequest;
-use hermod_storage::ObjectKind;
 use hermod_storage::internal::AuditKind;
 
 use super::{
@@ -20,10 +19,7 @@ pub(crate) async fn list(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    context
-        .registry
-        .get(ObjectKind::Workflow, request.id())
-        .await?;
+    context.workflow(request.id()).await?;
     let number_param = |name| request.query.get(name).and_then(|text| text.parse().ok());
     let query = MessageQuery {
         node: request.query_param("node").map(str::to_owned),
@@ -46,10 +42,7 @@ pub(crate) async fn read(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    context
-        .registry
-        .get(ObjectKind::Workflow, request.id())
-        .await?;
+    context.workflow(request.id()).await?;
     let seq = request.path_number("seq")?;
     let query = MessageQuery {
         node: Some(request.path_param("node").to_owned()),
@@ -73,10 +66,7 @@ pub(crate) async fn resend(
     context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    context
-        .registry
-        .get(ObjectKind::Workflow, call.id())
-        .await?;
+    context.workflow(call.id()).await?;
     let body: ResendMessagesRequest = call.body()?;
     if body.from >= body.until {
         return Err(invalid_at("/until", "must be greater than `from`"));
@@ -87,8 +77,7 @@ pub(crate) async fn resend(
         .with("until", body.until)
         .with("contains", body.contains.clone())
         .with("sinks", body.sinks.clone());
-    let entry = audit.draft_of("workflow", call.id());
-    context.registry.record(entry).await?;
+    context.audit_workflow(call.id(), &audit).await?;
     let response = context
         .platform
         .workflows
@@ -102,7 +91,7 @@ pub(crate) async fn outcomes(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = request.id();
-    context.registry.get(ObjectKind::Workflow, id).await?;
+    context.workflow(id).await?;
     let query = request.body()?;
     let page = context
         .platform
@@ -117,7 +106,7 @@ pub(crate) async fn read_resend_job(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = request.id();
-    context.registry.get(ObjectKind::Workflow, id).await?;
+    context.workflow(id).await?;
     let status = context
         .platform
         .workflows
@@ -131,7 +120,7 @@ pub(crate) async fn start_resend_job(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = request.id();
-    context.registry.get(ObjectKind::Workflow, id).await?;
+    context.workflow(id).await?;
     let body: ResendJobRequest = request.body()?;
     if body.from >= body.until {
         return Err(invalid_at("/until", "must be greater than `from`"));
@@ -144,10 +133,7 @@ pub(crate) async fn start_resend_job(
         .with("until", body.until)
         .with("contains", body.contains.clone())
         .with("sinks", body.sinks.clone());
-    context
-        .registry
-        .record(audit.draft_of("workflow", id))
-        .await?;
+    context.audit_workflow(id, &audit).await?;
 
     let status = context
         .platform
@@ -162,11 +148,9 @@ pub(crate) async fn cancel_resend_job(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = request.id();
-    context.registry.get(ObjectKind::Workflow, id).await?;
-    let entry = request
-        .audit(AuditKind::MessageResendCancel)
-        .draft_of("workflow", id);
-    context.registry.record(entry).await?;
+    context.workflow(id).await?;
+    let audit = request.audit(AuditKind::MessageResendCancel);
+    context.audit_workflow(id, &audit).await?;
 
     let status = context
         .platform

@@ -26,7 +26,7 @@ use serde_json::Value;
 use super::{
     context::ApiContext,
     cors,
-    error::{forbidden, invalid, malformed, not_found, unauthenticated},
+    error::{forbidden, malformed, not_found, reject_if_any, unauthenticated},
     permission::RouteAccess,
     request::{ApiCaller, ApiRequest, CallerCredential},
     route::{ApiRoute, ParameterKind, QueryParameter},
@@ -111,11 +111,7 @@ fn unrouted_response(
     let preflight = context
         .origins
         .preflight(request.method(), request.headers());
-    let problem = if has_body(request.headers()) {
-        problem.close_connection()
-    } else {
-        problem
-    };
+    let problem = problem.close_connection_if(has_body(request.headers()));
     let response = preflight.unwrap_or_else(|| problem.into_response());
     finalize_response(
         context,
@@ -178,13 +174,7 @@ async fn process(
     // A request rejected before its body is read leaves the body unread, so the connection must be
     // closed.
     let body_expected = has_body(&head.headers);
-    let close_if_unread = |problem: HttpProblem| {
-        if body_expected {
-            problem.close_connection()
-        } else {
-            problem
-        }
-    };
+    let close_if_unread = |problem: HttpProblem| problem.close_connection_if(body_expected);
     let caller = authorized_caller(context, route, &head.headers)
         .await
         .map_err(close_if_unread)?;
@@ -232,13 +222,7 @@ async fn process(
         handler(scoped, api_request).await
     };
     let response = response.await;
-    let mut response = response.map_err(|problem| {
-        if must_close {
-            problem.close_connection()
-        } else {
-            problem
-        }
-    })?;
+    let mut response = response.map_err(|problem| problem.close_connection_if(must_close))?;
     if must_close {
         let close = HeaderValue::from_static("close");
         response.0.headers_mut().insert(CONNECTION, close);
@@ -492,12 +476,8 @@ async fn read_body(
     if route.short_form_handler_for(&value).is_some() {
         return Ok(value);
     }
-    let errors = context.validators.check(route.id, &value);
-    if errors.is_empty() {
-        Ok(value)
-    } else {
-        Err(invalid(errors))
-    }
+    reject_if_any(context.validators.check(route.id, &value))?;
+    Ok(value)
 }
 
 /// Cross-site forms cannot send JSON, so this check also defends against CSRF.

@@ -16,22 +16,20 @@ use hermod_storage::{
     ObjectKey, ObjectKind,
     registry::{self, ExternalIdentity},
 };
-use hyper::{
-    StatusCode,
-    header::{COOKIE, SET_COOKIE},
-};
+use hyper::header::SET_COOKIE;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use super::{
     context::ApiContext,
+    error::{node_unavailable, random_unavailable},
+    identity::find_cookie,
     login_audit::{self, FailedLogin, LoginFailure},
     request::{ApiRequest, ApiResponse},
     sign_in,
 };
 use crate::{
-    ErrorCode,
     access::{constant_time_eq, generate_token},
     http::problem::HttpProblem,
 };
@@ -131,10 +129,7 @@ pub(crate) async fn begin(
             "no identity provider is configured",
         ));
     };
-    let random_token = || {
-        generate_token()
-            .map_err(|_| unavailable("the system random number generator is unavailable"))
-    };
+    let random_token = || generate_token().map_err(|_| random_unavailable());
     let pending = PendingSignIn {
         state: random_token()?,
         nonce: random_token()?,
@@ -142,9 +137,9 @@ pub(crate) async fn begin(
         to: return_path::sanitize(request.query_param("to").unwrap_or_default()),
         until_ms: context.registry.store().now_ms() + SIGN_IN_TTL_MS,
     };
-    let http = web_client().map_err(|error| unavailable(&error))?;
+    let http = web_client().map_err(node_unavailable)?;
     let provider = OidcProviderMetadata::discover(&http, &settings).await;
-    let provider = provider.map_err(|error| unavailable(&error.message))?;
+    let provider = provider.map_err(|error| node_unavailable(error.message))?;
     let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(pending.verifier.as_bytes()));
     let url = provider.authorization_url(
         &settings,
@@ -261,12 +256,7 @@ async fn sign_in(
 }
 
 fn pending_sign_in(context: &ApiContext, request: &ApiRequest) -> Option<PendingSignIn> {
-    let cookies = request.headers.get_all(COOKIE).into_iter();
-    let mut pairs = cookies
-        .filter_map(|value| value.to_str().ok())
-        .flat_map(|text| text.split(';'))
-        .filter_map(|pair| pair.trim().split_once('='));
-    let (_, encrypted) = pairs.find(|(name, _)| *name == COOKIE_NAME)?;
+    let encrypted = find_cookie(&request.headers, COOKIE_NAME)?;
     let decrypted = context
         .platform
         .secrets
@@ -286,9 +276,4 @@ fn cookie(context: &ApiContext, request: &ApiRequest, value: &str, max_age_s: u6
     format!(
         "{COOKIE_NAME}={value}; Path=/api/auth; Max-Age={max_age_s}; HttpOnly; SameSite=Lax{secure}"
     )
-}
-
-fn unavailable(detail: &str) -> HttpProblem {
-    let status = StatusCode::SERVICE_UNAVAILABLE;
-    HttpProblem::new(ErrorCode::NodeUnavailable, status, detail)
 }

@@ -201,16 +201,7 @@ fn responses(route: &ApiRoute, response_schemas: &mut SchemaGenerator) -> Value 
     }
     responses.insert(status.to_string(), success);
     for status in route.error_statuses() {
-        let description = "A problem document";
-        let problem_schema =
-            |generator: &mut SchemaGenerator| generator.subschema_for::<ProblemDetails>();
-        let error_response = response_object(
-            description,
-            "application/problem+json",
-            problem_schema,
-            response_schemas,
-        );
-        responses.insert(status.to_string(), error_response);
+        responses.insert(status.to_string(), problem_response(response_schemas));
     }
     responses.into()
 }
@@ -257,15 +248,7 @@ fn sse_path_item(response_schemas: &mut SchemaGenerator) -> Value {
     let stream = json!({"description": description, "content": {"text/event-stream": {"schema": {"type": "string"}}}});
     responses.insert("200".to_owned(), stream);
     for status in [400, 401, 404, 429, 503] {
-        let problem_schema =
-            |generator: &mut SchemaGenerator| generator.subschema_for::<ProblemDetails>();
-        let error_response = response_object(
-            "A problem document",
-            "application/problem+json",
-            problem_schema,
-            response_schemas,
-        );
-        responses.insert(status.to_string(), error_response);
+        responses.insert(status.to_string(), problem_response(response_schemas));
     }
     json!({"get": {
         "operationId": "readStream",
@@ -286,4 +269,13 @@ fn response_object(
 ) -> Value {
     let schema = make_schema(response_schemas).to_value();
     json!({"description": description, "content": {content_type: {"schema": schema}}})
+}
+
+fn problem_response(response_schemas: &mut SchemaGenerator) -> Value {
+    response_object(
+        "A problem document",
+        "application/problem+json",
+        super::route::schema::<ProblemDetails>,
+        response_schemas,
+    )
 }

@@ -15,10 +15,10 @@ use serde_json::{Map, Value};
 use super::{
     connector_kind::{CONNECTION_LISTS, object_kind},
     context::ApiContext,
-    error::{invalid, malformed},
+    error::{error_at, malformed, reject_if_any},
     request::ApiRequest,
 };
-use crate::{diagnostic::DocumentDiagnostic, http::problem::HttpProblem};
+use crate::http::problem::HttpProblem;
 
 /// The key that marks a definition as shared. It is not stored.
 pub(super) const SHARED: &str = "shared_definition";
@@ -54,22 +54,15 @@ pub(super) async fn ensure_own_parts(
 
             if let Some(owner) = exclusive_user(context, workflow, &users).await? {
                 let (kind, name) = object_name(&key);
-                errors.push(DocumentDiagnostic {
-                    pointer: format!("/{list}/{index}"),
-                    message: format!(
-                        "{kind} `{name}` belongs to workflow `{owner}`; give this one another ID, or \
-                         share that one by writing `{{ref: {name}}}` in its place"
-                    ),
-                    warning: false,
-                });
+                let message = format!(
+                    "{kind} `{name}` belongs to workflow `{owner}`; give this one another ID, or \
+                     share that one by writing `{{ref: {name}}}` in its place"
+                );
+                errors.push(error_at(format!("/{list}/{index}"), message));
             }
         }
     }
-    if errors.is_empty() {
-        Ok(())
-    } else {
-        Err(invalid(errors))
-    }
+    reject_if_any(errors)
 }
 
 /// Returns the parts of which a workflow becomes the definer when it is saved with `connectors`.
@@ -139,7 +132,7 @@ fn separately_saved(request: &ApiRequest) -> Result<Vec<PartAdoption>, HttpProbl
 
 /// Returns whether a saved workflow has a source or sink by an explicit reference.
 async fn only_refers(context: &ApiContext, id: &str, key: &ObjectKey) -> Result<bool, HttpProblem> {
-    let stored = context.registry.get(ObjectKind::Workflow, id).await?;
+    let stored = context.workflow(id).await?;
     let mut steps = WorkflowRef::from(&stored.document).steps_of(key.kind.as_str());
     Ok(steps.any(|step| step.is_reference() && step.ref_id() == Some(&*key.id)))
 }

@@ -14,24 +14,21 @@ const DEFAULT_LIMIT: u64 = 50;
 
 /// The query parameters of paginated lists.
 pub(crate) const PAGE_PARAMETERS: &[QueryParameter] = &[
-    QueryParameter {
-        name: "page",
-        kind: ParameterKind::Number(1, 100_000),
-        summary: "Page number, starting at 1",
-        is_required: false,
-    },
-    QueryParameter {
-        name: "limit",
-        kind: ParameterKind::Number(1, MAX_LIMIT),
-        summary: "Page size. Defaults to 50",
-        is_required: false,
-    },
-    QueryParameter {
-        name: "search",
-        kind: ParameterKind::Text,
-        summary: "Only objects whose ID or name contains this string",
-        is_required: false,
-    },
+    QueryParameter::new(
+        "page",
+        ParameterKind::Number(1, 100_000),
+        "Page number, starting at 1",
+    ),
+    QueryParameter::new(
+        "limit",
+        ParameterKind::Number(1, MAX_LIMIT),
+        "Page size. Defaults to 50",
+    ),
+    QueryParameter::new(
+        "search",
+        ParameterKind::Text,
+        "Only objects whose ID or name contains this string",
+    ),
 ];
 
 /// Returns the requested page of a list.

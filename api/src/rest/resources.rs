@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use super::{
     connector_kind::{CONNECTION_LISTS, config_schema, object_kind},
     context::ApiContext,
-    error::invalid,
+    error::{error_at, reject_if_any},
     request::ApiRequest,
     secret::{self, SecretDestination},
 };
@@ -187,11 +187,7 @@ async fn violations(
             let data_dir = context.platform.cluster.data_dir();
             denial = policy.denial_reason(&usage.resource, data_dir).await;
         }
-        diagnostics.extend(denial.map(|message| DocumentDiagnostic {
-            pointer: usage.pointer,
-            message,
-            warning: false,
-        }));
+        diagnostics.extend(denial.map(|message| error_at(usage.pointer, message)));
     }
     Ok(diagnostics)
 }
@@ -209,12 +205,4 @@ fn protection_reason(resource: &ExternalResource) -> Option<String> {
     };
     let error = result.err()?;
     Some(format!("`{name}` cannot be used: {error}"))
-}
-
-fn reject_if_any(diagnostics: Vec<DocumentDiagnostic>) -> Result<(), HttpProblem> {
-    if diagnostics.is_empty() {
-        Ok(())
-    } else {
-        Err(invalid(diagnostics))
-    }
 }

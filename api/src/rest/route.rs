@@ -37,6 +37,20 @@ pub(crate) struct QueryParameter {
 }
 
 impl QueryParameter {
+    /// Creates an optional parameter.
+    pub(crate) const fn new(
+        name: &'static str,
+        kind: ParameterKind,
+        summary: &'static str,
+    ) -> Self {
+        Self {
+            name,
+            kind,
+            summary,
+            is_required: false,
+        }
+    }
+
     /// Marks the parameter as required.
     pub(crate) const fn required(self) -> Self {
         Self {

@@ -89,33 +89,15 @@ fn delete(path: &'static str) -> (Method, &'static str) {
 }
 
 const fn text(name: &'static str, summary: &'static str) -> QueryParameter {
-    let kind = ParameterKind::Text;
-    QueryParameter {
-        name,
-        kind,
-        summary,
-        is_required: false,
-    }
+    QueryParameter::new(name, ParameterKind::Text, summary)
 }
 
 const fn flag(name: &'static str, summary: &'static str) -> QueryParameter {
-    let kind = ParameterKind::Flag;
-    QueryParameter {
-        name,
-        kind,
-        summary,
-        is_required: false,
-    }
+    QueryParameter::new(name, ParameterKind::Flag, summary)
 }
 
 const fn number(name: &'static str, min: u64, max: u64, summary: &'static str) -> QueryParameter {
-    let kind = ParameterKind::Number(min, max);
-    QueryParameter {
-        name,
-        kind,
-        summary,
-        is_required: false,
-    }
+    QueryParameter::new(name, ParameterKind::Number(min, max), summary)
 }
 
 const DRAFT: QueryParameter = text(
@@ -303,20 +285,16 @@ const APPLY_TO_BACKLOG: QueryParameter = flag(
     "Whether the new steps also apply to the undelivered messages",
 );
 const SINK_ORDERS: &[QueryParameter] = &[
-    QueryParameter {
-        kind: ParameterKind::List,
-        ..text(
-            "discard_backlog",
-            "The removed sinks and stateful steps whose undelivered messages are discarded, separated by commas",
-        )
-    },
-    QueryParameter {
-        kind: ParameterKind::List,
-        ..text(
-            "rename_sink",
-            "The removed sinks whose backlogs new ones take over, as `old=new` and separated by commas",
-        )
-    },
+    QueryParameter::new(
+        "discard_backlog",
+        ParameterKind::List,
+        "The removed sinks and stateful steps whose undelivered messages are discarded, separated by commas",
+    ),
+    QueryParameter::new(
+        "rename_sink",
+        ParameterKind::List,
+        "The removed sinks whose backlogs new ones take over, as `old=new` and separated by commas",
+    ),
 ];
 const ALL_NODES: QueryParameter = flag(
     "all_nodes",

@@ -15,13 +15,12 @@ use super::{
         DependentWorkflows, SchemaVersionView, SchemaView, UnpagedList, ValidationResponse,
         WithDocument,
     },
-    error::{conflict, invalid_at, precondition_failed},
+    error::{conflict, error_at, invalid_at, precondition_failed},
     filter::list_filtered,
     request::{ApiRequest, ApiResponse},
 };
 use crate::{
     clock::rfc3339_ms,
-    diagnostic::DocumentDiagnostic,
     http::problem::HttpProblem,
     schemas::{NewSchema, SchemaError, check_schema, register_schema},
 };
@@ -124,11 +123,7 @@ pub(crate) async fn check(
         Ok(new_schema) => check_schema(&context.registry, new_schema).await,
         Err(_) => new_schema.map(drop),
     };
-    let problem = |message: String| DocumentDiagnostic {
-        pointer: "/schema".to_owned(),
-        message,
-        warning: false,
-    };
+    let problem = |message: String| error_at("/schema", message);
     let problems = match result {
         Ok(()) => Vec::new(),
         Err(SchemaError::Incompatible { lines, .. }) => lines.into_iter().map(problem).collect(),

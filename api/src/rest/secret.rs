@@ -268,7 +268,7 @@ pub(crate) fn reject_redirected(
     }
 }
 
-fn schema<'a>(
+pub(super) fn schema<'a>(
     connectors: &'a [ConnectorDescriptor],
     direction: ConnectorDirection,
     kind: &str,

@@ -5,13 +5,12 @@ use std::sync::Arc;
 
 use hermod_engine::internal::{PointerMap, expand_despite_errors};
 use hermod_model::document::BundleRef;
-use hermod_storage::ObjectKind;
 
 use super::{
     bundle::{self, BundleOperation},
     connection::ensure_same_id,
     context::ApiContext,
-    error::invalid,
+    error::{error_at, reject_if_any},
     request::{ApiRequest, ApiResponse},
     workflow,
 };
@@ -38,10 +37,7 @@ pub(crate) async fn update(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    context
-        .registry
-        .get(ObjectKind::Workflow, request.id())
-        .await?;
+    context.workflow(request.id()).await?;
     let bundle = BundleRef::from(&request.body);
     for document in bundle
         .members()
@@ -87,9 +83,7 @@ async fn save(
     let Expansion {
         origins, errors, ..
     } = expand(&context, &mut request);
-    if !errors.is_empty() {
-        return Err(invalid(errors));
-    }
+    reject_if_any(errors)?;
 
     bundle::save(context, request, operation)
         .await
@@ -114,11 +108,7 @@ fn expand(context: &ApiContext, request: &mut ApiRequest) -> Expansion {
     let (expanded, problems) = expand_despite_errors(&request.body, Some(&default_id));
     let mut errors: Vec<_> = problems
         .iter()
-        .map(|problem| DocumentDiagnostic {
-            pointer: problem.pointer.clone(),
-            message: problem.message.clone(),
-            warning: false,
-        })
+        .map(|problem| error_at(problem.pointer.clone(), problem.message.clone()))
         .collect();
 
     let mismatches = context

@@ -11,7 +11,7 @@ use hyper::StatusCode;
 
 use super::{
     context::ApiContext,
-    error::unauthenticated,
+    error::{random_unavailable, unauthenticated},
     identity::{COOKIE_NAME, SESSION_LIFETIME_MS},
     request::ApiRequest,
 };
@@ -48,15 +48,8 @@ pub(super) async fn open(
     user: &str,
     precondition: ObjectPrecondition,
 ) -> Result<(String, String), HttpProblem> {
-    let token = generate_token().map_err(|_| {
-        let detail = "the system random number generator is unavailable";
-        HttpProblem::new(
-            ErrorCode::NodeUnavailable,
-            StatusCode::SERVICE_UNAVAILABLE,
-            detail,
-        )
-        .retry_after(Some(Duration::from_secs(1)))
-    })?;
+    let token = generate_token()
+        .map_err(|_| random_unavailable().retry_after(Some(Duration::from_secs(1))))?;
     let now_ms = context.registry.store().now_ms();
     let session = UserSession {
         created_ms: now_ms,

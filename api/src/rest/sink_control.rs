@@ -32,10 +32,7 @@ const MAX_ATTEMPTS: usize = 5;
 
 /// Checks that the workflow has the sink.
 async fn ensure_sink_exists(context: &ApiContext, request: &ApiRequest) -> Result<(), HttpProblem> {
-    let entity = context
-        .registry
-        .get(ObjectKind::Workflow, request.id())
-        .await?;
+    let entity = context.workflow(request.id()).await?;
     let sink = request.path_param("sink");
     let keys = ConnectorReferences::of(&entity.document).keys();
     let mut sinks = keys.iter().filter(|key| key.kind == ObjectKind::Sink);
@@ -180,8 +177,7 @@ async fn send_command(
         SinkControlCommand::DeadLetter(Some(seq)) => audit.with("seq", *seq),
         _ => audit,
     };
-    let entry = audit.draft_of("workflow", request.id());
-    context.registry.record(entry).await?;
+    context.audit_workflow(request.id(), &audit).await?;
     context
         .platform
         .workflows

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use hermod_model::operations::{MarkRepairedRequest, WaitRequest};
-use hermod_storage::ObjectKind;
 use hermod_storage::internal::AuditKind;
 
 use super::{
@@ -24,7 +23,7 @@ pub(crate) async fn list(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = request.id();
-    context.registry.get(ObjectKind::Workflow, id).await?;
+    context.workflow(id).await?;
     let limit = request.query_number("limit", DEFAULT_LIMIT) as usize;
     let mut query = TableQuery::default();
     request
@@ -44,12 +43,11 @@ pub(crate) async fn mark_repaired(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let (id, MarkRepairedRequest { tables }) = (request.id(), request.body()?);
-    context.registry.get(ObjectKind::Workflow, id).await?;
+    context.workflow(id).await?;
     let audit = request
         .audit(AuditKind::WorkflowMarkRepaired)
         .with("tables", tables.join(", "));
-    let entry = audit.draft_of("workflow", id);
-    context.registry.record(entry).await?;
+    context.audit_workflow(id, &audit).await?;
     let workflows = &context.platform.workflows;
     workflows.mark_tables_repaired(id, tables).await?;
     Ok(ApiResponse::no_content())
@@ -61,15 +59,13 @@ pub(crate) async fn wait(
 ) -> Result<ApiResponse, HttpProblem> {
     let id = request.id();
     let WaitRequest { wait_id } = request.body()?;
-    context.registry.get(ObjectKind::Workflow, id).await?;
+    context.workflow(id).await?;
 
     let progress = context.platform.workflows.wait(id, wait_id).await?;
     // Only then has it written to the targets.
     if progress.state == WaitState::CaughtUp {
-        let entry = request
-            .audit(AuditKind::WorkflowWait)
-            .draft_of("workflow", id);
-        context.registry.record(entry).await?;
+        let audit = request.audit(AuditKind::WorkflowWait);
+        context.audit_workflow(id, &audit).await?;
     }
     Ok(ApiResponse::json(&progress))
 }

@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use hermod_storage::{ObjectKind, registry::AccessRole};
+use hermod_storage::registry::AccessRole;
 use tokio::time::Instant;
 
 use super::{
@@ -35,10 +35,7 @@ pub(crate) async fn open(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let workflow = request.id().to_owned();
-    context
-        .registry
-        .get(ObjectKind::Workflow, &workflow)
-        .await?;
+    context.workflow(&workflow).await?;
     let mut query = TapQuery {
         viewer: uuid::Uuid::new_v4().simple().to_string(),
         edge: request.query_param("edge").unwrap_or_default().to_owned(),

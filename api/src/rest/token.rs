@@ -4,17 +4,15 @@ use std::{sync::Arc, time::Duration};
 
 use hermod_storage::internal::AuditKind;
 use hermod_storage::registry::{AccessRole, ApiTokenRecord, ScopedToken};
-use hyper::StatusCode;
 
 use super::{
     context::ApiContext,
     dto::{CreatedTokenResponse, NewToken, TokenView, UnpagedList},
-    error::{forbidden, not_found},
+    error::{forbidden, not_found, random_unavailable},
     identity::token_id,
     request::{ApiRequest, ApiResponse, CallerCredential},
 };
 use crate::{
-    ErrorCode,
     access::{API_TOKEN_PREFIX, generate_token, hash_token},
     clock::rfc3339_ms,
     http::problem::HttpProblem,
@@ -62,15 +60,8 @@ pub(crate) async fn create(
             "creating a token with the {role} role requires the {role} role"
         )));
     }
-    let secret = generate_token().map_err(|_| {
-        let detail = "the system random number generator is unavailable";
-        HttpProblem::new(
-            ErrorCode::NodeUnavailable,
-            StatusCode::SERVICE_UNAVAILABLE,
-            detail,
-        )
-        .retry_after(Some(Duration::from_secs(1)))
-    })?;
+    let secret = generate_token()
+        .map_err(|_| random_unavailable().retry_after(Some(Duration::from_secs(1))))?;
     let (hash, now_ms) = (hash_token(&secret), context.registry.store().now_ms());
     let id = token_id(&hash).to_owned();
     let expires_ms = body

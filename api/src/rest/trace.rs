@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use hermod_model::operations::TraceRequest;
-use hyper::StatusCode;
 
 use super::{
     context::ApiContext,
-    error::invalid,
+    error::{invalid, node_unavailable},
     request::{ApiRequest, ApiResponse},
 };
-use crate::{ErrorCode, http::problem::HttpProblem};
+use crate::http::problem::HttpProblem;
 
 /// Maximum number of concurrent traces (I9).
 pub(crate) const MAX_CONCURRENT_TRACES: usize = 2;
@@ -32,23 +31,16 @@ pub(crate) async fn trace(
         problem.pointer.insert_str(0, "/message");
         invalid(vec![problem])
     })?;
-    let unavailable = |()| {
-        let detail = "cannot trace the message";
-        HttpProblem::new(
-            ErrorCode::NodeUnavailable,
-            StatusCode::SERVICE_UNAVAILABLE,
-            detail,
-        )
-    };
+    let unavailable = || node_unavailable("cannot trace the message");
     let permit = context.trace_permits.clone().acquire_owned().await;
-    let permit = permit.map_err(|_| unavailable(()))?;
+    let permit = permit.map_err(|_| unavailable())?;
     let workflows = context.platform.workflows.clone();
     let run = move || {
         let _permit = permit;
         workflows.trace(&workflow.into(), message)
     };
     let result = tokio::task::spawn_blocking(run).await;
-    match result.map_err(|_| unavailable(()))? {
+    match result.map_err(|_| unavailable())? {
         Ok(trace) => Ok(ApiResponse::json(&trace)),
         Err(errors) => Err(invalid(errors)),
     }

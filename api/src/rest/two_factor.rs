@@ -17,13 +17,15 @@ use totp_rs::{Builder, Secret, Totp};
 
 use super::{
     context::ApiContext,
-    error::{forbidden, invalid_at, not_found, password_problem, unauthenticated},
+    error::{
+        error_at, forbidden, invalid_at, not_found, password_problem, random_unavailable,
+        unauthenticated,
+    },
     request::{ApiRequest, ApiResponse, CallerCredential},
 };
 use crate::{
     ErrorCode,
     access::{constant_time_eq, hash_token},
-    diagnostic::DocumentDiagnostic,
     http::problem::HttpProblem,
 };
 
@@ -78,14 +80,9 @@ fn build_totp(secret: &str, user: &str) -> Option<Totp> {
 
 fn random<const N: usize>() -> Result<[u8; N], HttpProblem> {
     let mut bytes = [0; N];
-    SysRng.try_fill_bytes(&mut bytes).map_err(|_| {
-        let detail = "the system random number generator is unavailable";
-        HttpProblem::new(
-            ErrorCode::NodeUnavailable,
-            StatusCode::SERVICE_UNAVAILABLE,
-            detail,
-        )
-    })?;
+    SysRng
+        .try_fill_bytes(&mut bytes)
+        .map_err(|_| random_unavailable())?;
     Ok(bytes)
 }
 
@@ -237,11 +234,7 @@ pub(crate) async fn verify_login(
         return Ok(());
     }
     let rejected = |detail: &str| {
-        let error = DocumentDiagnostic {
-            pointer: "/code".to_owned(),
-            message: detail.to_owned(),
-            warning: false,
-        };
+        let error = error_at("/code", detail);
         HttpProblem::new(ErrorCode::SignIn, StatusCode::UNAUTHORIZED, detail).errors(vec![error])
     };
     let Some(code) = code.map(str::trim).filter(|code| !code.is_empty()) else {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use hermod_storage::internal::AuditKind;
-use hermod_storage::{ObjectKind, Revision, registry::RegistryError};
+use hermod_storage::{Revision, registry::RegistryError};
 use hermod_verify::{Verification, VerificationOptions, VerificationState};
 use uuid::Uuid;
 
@@ -24,7 +24,7 @@ fn for_caller(request: &ApiRequest, mut verification: Verification) -> Verificat
 }
 
 async fn latest(context: &ApiContext, id: &str) -> Result<(Verification, Revision), HttpProblem> {
-    context.registry.get(ObjectKind::Workflow, id).await?;
+    context.workflow(id).await?;
     let latest = verification::load(&context.registry, id).await?;
     latest.ok_or_else(|| not_found(format!("workflow `{id}` has not been verified")))
 }
@@ -34,7 +34,7 @@ pub(crate) async fn start(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = request.id();
-    context.registry.get(ObjectKind::Workflow, id).await?;
+    context.workflow(id).await?;
     let options: VerificationOptions = request.body()?;
     let is_running = || conflict(format!("workflow `{id}` is already being verified"));
     let version = match verification::load(&context.registry, id).await? {

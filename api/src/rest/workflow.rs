@@ -285,7 +285,7 @@ pub(crate) async fn update(
     mut request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = request.id().to_owned();
-    context.registry.get(ObjectKind::Workflow, &id).await?;
+    context.workflow(&id).await?;
     let mut document = strip_read_only(request.take_object());
     ensure_same_id(&document, &id)?;
     edition::keep_stored(&context, &id, &mut document).await?;
@@ -305,7 +305,7 @@ pub(crate) async fn delete(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = request.id();
-    let entity = context.registry.get(ObjectKind::Workflow, id).await?;
+    let entity = context.workflow(id).await?;
     if !entity.is("active") {
         if !wait_until_stopped(&context, id).await? {
             return Err(conflict(format!(
@@ -399,11 +399,7 @@ pub(crate) async fn start(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = request.id();
-    let mut document = context
-        .registry
-        .get(ObjectKind::Workflow, id)
-        .await?
-        .document;
+    let mut document = context.workflow(id).await?.document;
     document.insert("active".to_owned(), true.into());
     reject_errors(stored_findings(&context, &document).await?)?;
     let _claim = claim_endpoints(&context, &document).await?;
@@ -438,10 +434,7 @@ pub(crate) async fn validate_saved(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let entity = context
-        .registry
-        .get(ObjectKind::Workflow, request.id())
-        .await?;
+    let entity = context.workflow(request.id()).await?;
     let mut diagnostics = stored_findings(&context, &entity.document).await?;
     diagnostics.extend(endpoint_conflicts(&context, &entity.document).await?);
 
@@ -514,7 +507,7 @@ pub(crate) async fn status(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let (id, workflows) = (request.id(), &context.platform.workflows);
-    let entity = context.registry.get(ObjectKind::Workflow, id).await?;
+    let entity = context.workflow(id).await?;
     let Some(status) = workflows.status(id).await? else {
         return Err(not_found("the workflow has not run yet"));
     };

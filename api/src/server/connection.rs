@@ -259,12 +259,9 @@ fn wrong_listener<N>(
 ) -> Response<Body> {
     let problem = HttpProblem::new(ErrorCode::NotFound, StatusCode::NOT_FOUND, detail);
     // The body is left unread, so the connection must be closed.
-    let problem = if request.body().is_end_stream() {
-        problem
-    } else {
-        problem.close_connection()
-    };
-    let mut response = problem.into_response();
+    let mut response = problem
+        .close_connection_if(!request.body().is_end_stream())
+        .into_response();
     if let Some(api) = &state.api {
         api.add_security_headers(state.is_https(peer, request), &mut response);
     }

@@ -9,7 +9,6 @@ use std::{
     time::Duration,
 };
 
-use hyper::StatusCode;
 use tokio::{task::JoinSet, time::Instant};
 use tokio_util::sync::CancellationToken;
 
@@ -133,14 +132,8 @@ fn spawn_connection<N: Node>(
 
 fn reject_connection(stream: &ClientTransport, context: &ListenerContext) {
     let detail = "the node has reached its connection limit";
-    let problem = HttpProblem::new(
-        ErrorCode::TooManyConnections,
-        StatusCode::SERVICE_UNAVAILABLE,
-        detail,
-    );
-    let text = problem
-        .retry_after(Some(Duration::from_secs(1)))
-        .into_wire();
+    let wait = Duration::from_secs(1);
+    let text = HttpProblem::unavailable(ErrorCode::TooManyConnections, detail, wait).into_wire();
     let written = match stream {
         // A client that expects TLS could not read a plaintext response.
         _ if context.tls.is_some() => return,

@@ -57,11 +57,7 @@ impl JsonLineIndexer<'_> {
                     let child = child_pointer(pointer, &name);
                     if self.lines.contains_key(&child) {
                         let message = format!("duplicate key `{name}`");
-                        return Err(DocumentSyntaxError {
-                            line: Some(line),
-                            pointer: child,
-                            message,
-                        });
+                        return Err(DocumentSyntaxError::at_key(line, child, message));
                     }
                     self.skip_whitespace();
                     self.offset += 1; // the colon

@@ -147,21 +147,12 @@ impl<'a> YamlValueBuilder<'a> {
             };
             let child = child_pointer(pointer, &name);
             if name == "<<" {
-                let message =
-                    "merge keys (`<<`) are not supported; repeat the values explicitly".to_owned();
-                return Err(DocumentSyntaxError {
-                    line: Some(line),
-                    pointer: child,
-                    message,
-                });
+                let message = "merge keys (`<<`) are not supported; repeat the values explicitly";
+                return Err(DocumentSyntaxError::at_key(line, child, message));
             }
             if fields.contains_key(&name) {
                 let message = format!("duplicate key `{name}`");
-                return Err(DocumentSyntaxError {
-                    line: Some(line),
-                    pointer: child,
-                    message,
-                });
+                return Err(DocumentSyntaxError::at_key(line, child, message));
             }
             // A member is best located by its key.
             self.lines.insert(child.clone(), line);

@@ -2,6 +2,8 @@
 
 use serde_json::{Map, Value, json};
 
+use crate::bundle::child_pointer;
+
 /// One changed value.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DocumentChange {
@@ -13,6 +15,17 @@ pub struct DocumentChange {
     pub after: Option<Value>,
     /// Whether the value is a secret that the server does not reveal, so it cannot be compared.
     pub unknown: bool,
+}
+
+impl DocumentChange {
+    fn new(pointer: String, before: Option<&Value>, after: Option<&Value>) -> Self {
+        Self {
+            pointer,
+            before: before.cloned(),
+            after: after.cloned(),
+            unknown: false,
+        }
+    }
 }
 
 /// Returns the changes from `before`, as returned by the API, to `after`. A secret that is set and
@@ -42,22 +55,13 @@ fn diff_objects(
         match after.get(name) {
             Some(new) => diff_values(old, new, child, changes),
             None if is_secret_placeholder(old) => {}
-            None => changes.push(DocumentChange {
-                pointer: child,
-                before: Some(old.clone()),
-                after: None,
-                unknown: false,
-            }),
+            None => changes.push(DocumentChange::new(child, Some(old), None)),
         }
     }
     for (name, new) in after {
         if !before.contains_key(name) {
-            changes.push(DocumentChange {
-                pointer: child_pointer(pointer, name),
-                before: None,
-                after: Some(new.clone()),
-                unknown: false,
-            });
+            let child = child_pointer(pointer, name);
+            changes.push(DocumentChange::new(child, None, Some(new)));
         }
     }
 }
@@ -73,12 +77,7 @@ fn diff_values(old: &Value, new: &Value, pointer: String, changes: &mut Vec<Docu
         }),
         (Value::Object(old), Value::Object(new)) => diff_objects(old, new, &pointer, changes),
         (Value::Array(old), Value::Array(new)) => diff_arrays(old, new, &pointer, changes),
-        (old, new) => changes.push(DocumentChange {
-            pointer,
-            before: Some(old.clone()),
-            after: Some(new.clone()),
-            unknown: false,
-        }),
+        (old, new) => changes.push(DocumentChange::new(pointer, Some(old), Some(new))),
     }
 }
 
@@ -87,18 +86,9 @@ fn diff_arrays(old: &[Value], new: &[Value], pointer: &str, changes: &mut Vec<Do
         let child = format!("{pointer}/{index}");
         match (old.get(index), new.get(index)) {
             (Some(old), Some(new)) => diff_values(old, new, child, changes),
-            (before, after) => changes.push(DocumentChange {
-                pointer: child,
-                before: before.cloned(),
-                after: after.cloned(),
-                unknown: false,
-            }),
+            (before, after) => changes.push(DocumentChange::new(child, before, after)),
         }
     }
-}
-
-fn child_pointer(pointer: &str, name: &str) -> String {
-    format!("{pointer}/{}", name.replace('~', "~0").replace('/', "~1"))
 }
 
 #[cfg(test)]

@@ -49,11 +49,7 @@ impl<'a> RequestBodyOrigin<'a> {
     pub fn finding(&self, problem: &DocumentDiagnostic) -> FileFinding {
         let pointer = problem.pointer.strip_prefix(self.wrapper);
         let pointer = pointer.unwrap_or(&problem.pointer);
-        let severity = if problem.warning {
-            FileFindingSeverity::Warning
-        } else {
-            FileFindingSeverity::Error
-        };
+        let severity = FileFindingSeverity::new(problem.warning);
         let pointer = format!("{}{pointer}", self.pointer);
         self.document
             .finding_at(severity, &pointer, &problem.message)

@@ -136,9 +136,9 @@ pub(crate) static KEYS: &[ConfigKey] = &[
         "CONN",
         "",
         KeyScope::Node,
-        "Database to connect to. For `sqlite`, a path, absolute or relative to the data \
-         directory (default hermod.db); otherwise a connection string such as \
-         postgres://user:password@host:5432/database or user:password@tcp(host:3306)/database",
+        "Database connection string, such as postgres://user:password@host:5432/database or \
+         user:password@tcp(host:3306)/database. For `sqlite`, a path, absolute or relative to \
+         the data directory (default hermod.db)",
     ),
     key(
         "sqlite_busy_timeout_ms",
@@ -362,9 +362,8 @@ pub(crate) static KEYS: &[ConfigKey] = &[
         "WHEN",
         "always",
         KeyScope::Serve,
-        "When the write-ahead log is synced to disk: `always` syncs before every \
-         acknowledgment; with an interval such as 100ms, or `os`, unsynced data is lost if the \
-         machine fails",
+        "When to sync the write-ahead log to disk. `always` syncs before every acknowledgment. \
+         With `os` or an interval such as 100ms, a machine failure loses unsynced data",
     ),
     key(
         "log_compression",
@@ -386,16 +385,16 @@ pub(crate) static KEYS: &[ConfigKey] = &[
         "SIZE",
         "80%",
         KeyScope::Serve,
-        "Memory that the process aims to stay within: a size such as 512MiB, or a percentage of \
-         the lowest limit that the kernel applies to it",
+        "Soft memory limit: a size such as 512MiB, or a percentage of the process's lowest \
+         kernel limit",
     ),
     key(
         "shutdown_delay",
         "TIME",
         "0s",
         KeyScope::Serve,
-        "How long the node keeps serving after a shutdown signal while it reports that it is not \
-         ready, so that load balancers take it out first",
+        "How long to keep serving after a shutdown signal. Meanwhile the node reports not ready, \
+         so load balancers can remove it",
     ),
     key(
         "drain_timeout",

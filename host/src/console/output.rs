@@ -55,15 +55,16 @@ pub fn json(value: &impl Serialize) {
 }
 
 /// Prints a table with a header row and aligned columns.
-pub fn table<const N: usize>(headers: [&str; N], rows: &[[String; N]]) {
+pub fn table<const N: usize>(headers: [&str; N], rows: impl IntoIterator<Item = [String; N]>) {
+    let rows: Vec<_> = rows.into_iter().collect();
     let mut widths = headers.map(|header| header.chars().count());
-    for row in rows {
+    for row in &rows {
         for (width, cell) in widths.iter_mut().zip(row) {
             *width = (*width).max(cell.chars().count());
         }
     }
     line(aligned(&headers.map(str::to_owned), &widths));
-    for row in rows {
+    for row in &rows {
         line(aligned(row, &widths));
     }
 }

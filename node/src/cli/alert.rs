@@ -57,19 +57,16 @@ pub(super) fn run(arguments: &AlertArgs) -> Result<ProcessExit, CommandError> {
             arguments.client.print_as(&response.body, print)?;
         }
         AlertCommand::Silence { id, time } => {
-            let request = client.request(reqwest::Method::POST, &["alerts", id, "silence"]);
-            let response = request
-                .body(&SilenceAlertRequest {
-                    r#for: time.clone(),
-                })
-                .send()?;
+            let body = SilenceAlertRequest {
+                r#for: time.clone(),
+            };
+            let response = client.post_json(&["alerts", id, "silence"], &body)?;
             arguments.client.print(&response.body, |_| {
                 output::line(format!("silenced `{id}` for {time}"));
             });
         }
         AlertCommand::Unsilence { id } => {
-            let response = client.request(reqwest::Method::DELETE, &["alerts", id, "silence"]);
-            let response = response.send()?;
+            let response = client.delete(&["alerts", id, "silence"])?;
             arguments.client.print(&response.body, |_| {
                 output::line(format!("resumed notifications for `{id}`"));
             });
@@ -83,26 +80,21 @@ pub(super) fn run(arguments: &AlertArgs) -> Result<ProcessExit, CommandError> {
 }
 
 fn print(alerts: &UnpagedList<Alert>) {
-    let rows: Vec<_> = alerts
-        .data
-        .iter()
-        .map(|alert| {
-            let state = if alert.is_firing() {
-                "firing"
-            } else {
-                "resolved"
-            };
-            [cell(&alert.id), state.to_owned(), cell(&alert.text)]
-        })
-        .collect();
-    output::table(["ID", "STATE", "DESCRIPTION"], &rows);
+    let rows = alerts.data.iter().map(|alert| {
+        let state = if alert.is_firing() {
+            "firing"
+        } else {
+            "resolved"
+        };
+        [cell(&alert.id), state.to_owned(), cell(&alert.text)]
+    });
+    output::table(["ID", "STATE", "DESCRIPTION"], rows);
 }
 
 fn print_test(test: &NotificationTestResponse<ChannelTestResult>) {
-    let rows: Vec<_> = test
+    let rows = test
         .results
         .iter()
-        .map(|result| [cell(&result.channel), cell(&result.ok), cell(&result.error)])
-        .collect();
-    output::table(["CHANNEL", "SENT", "ERROR"], &rows);
+        .map(|result| [cell(&result.channel), cell(&result.ok), cell(&result.error)]);
+    output::table(["CHANNEL", "SENT", "ERROR"], rows);
 }

@@ -80,21 +80,17 @@ pub(super) fn run(arguments: &AuditArgs) -> Result<ProcessExit, CommandError> {
 }
 
 fn print(page: &AuditPage) {
-    let rows: Vec<_> = page
-        .data
-        .iter()
-        .map(|entry| {
-            let entity = format!("{}/{}", entry.entity_kind, entry.entity_id);
-            [
-                cell(&entry.at),
-                cell(&entry.user),
-                cell(&entry.action),
-                truncate(&entity, 60),
-                truncate(&entry.details.to_string(), 100),
-            ]
-        })
-        .collect();
-    output::table(["TIME", "USER", "ACTION", "TARGET", "DETAILS"], &rows);
+    let rows = page.data.iter().map(|entry| {
+        let entity = format!("{}/{}", entry.entity_kind, entry.entity_id);
+        [
+            cell(&entry.at),
+            cell(&entry.user),
+            cell(&entry.action),
+            truncate(&entity, 60),
+            truncate(&entry.details.to_string(), 100),
+        ]
+    });
+    output::table(["TIME", "USER", "ACTION", "TARGET", "DETAILS"], rows);
     if page.next.is_some() {
         output::line("more entries are available; increase --limit to see them");
     }

@@ -103,27 +103,24 @@ fn print(backlogs: &[LocalBacklog]) {
         output::line("no backlogs on this node's disk");
         return;
     }
-    let rows: Vec<_> = backlogs
-        .iter()
-        .map(|backlog| {
-            let state = match backlog {
-                LocalBacklog { barred: true, .. } => "declared lost",
-                LocalBacklog {
-                    workflow_exists: Some(false),
-                    ..
-                } => "no workflow",
-                LocalBacklog {
-                    set_aside: true, ..
-                } => "orphaned",
-                _ => "in use",
-            };
-            [
-                backlog.workflow.clone(),
-                backlog.stream.clone(),
-                backlog.messages.to_string(),
-                state.to_owned(),
-            ]
-        })
-        .collect();
-    output::table(["WORKFLOW", "STREAM", "MESSAGES", "STATE"], &rows);
+    let rows = backlogs.iter().map(|backlog| {
+        let state = match backlog {
+            LocalBacklog { barred: true, .. } => "declared lost",
+            LocalBacklog {
+                workflow_exists: Some(false),
+                ..
+            } => "no workflow",
+            LocalBacklog {
+                set_aside: true, ..
+            } => "orphaned",
+            _ => "in use",
+        };
+        [
+            backlog.workflow.clone(),
+            backlog.stream.clone(),
+            backlog.messages.to_string(),
+            state.to_owned(),
+        ]
+    });
+    output::table(["WORKFLOW", "STREAM", "MESSAGES", "STATE"], rows);
 }

@@ -6,7 +6,7 @@ mod sqlite_target;
 use std::{
     fs::{self, DirBuilder, File},
     io::{self, BufReader, Read as _},
-    os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
+    os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
 };
 
@@ -197,12 +197,7 @@ fn copy_log(files: &[HeldFile], from: &Path, to: &Path) -> Result<(), CommandErr
 
 /// Copies a file with owner-only permissions, and sets its length if one is given.
 fn copy(mut from: impl io::Read, to: &Path, length: Option<u64>) -> Result<(), CommandError> {
-    let result = File::options()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(to);
-    let copied = result.and_then(|mut file| {
+    let copied = data_dir::create_private(to).and_then(|mut file| {
         io::copy(&mut from, &mut file)?;
         if let Some(length) = length {
             file.set_len(length)?;

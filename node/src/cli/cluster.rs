@@ -54,9 +54,8 @@ pub(super) struct ClusterArgs {
 
 #[derive(Subcommand)]
 enum ClusterCommand {
-    /// List members, the number of failures the cluster tolerates, and the buffer groups; exits
-    /// with 1 if the cluster or a buffer group has lost its quorum, if replicas conflict, or if an
-    /// active workflow is not running
+    /// Show members, fault tolerance and buffer groups. Exits with 1 if the cluster or a buffer
+    /// group has no quorum, replicas conflict, or an active workflow is not running
     Status {
         #[command(flatten)]
         output: OutputArgs,
@@ -66,7 +65,7 @@ enum ClusterCommand {
         /// Member name
         #[arg(value_name = "NAME")]
         name: String,
-        /// Remove a running member although it has data that no other has
+        /// Remove a running member even if only it holds some data
         #[arg(long)]
         force: bool,
         #[command(flatten)]
@@ -83,8 +82,8 @@ enum ClusterCommand {
     /// Create a single-node cluster from this stopped node after the other members are permanently
     /// lost
     Recover(ReplicaSourceArgs),
-    /// Deliver or discard the data that this node has, and that the cluster lost when another
-    /// node's disk was set back
+    /// Deliver or discard this node's copy of data that the cluster lost when another node's disk
+    /// was rolled back
     Resolve(resolve::ResolveArgs),
     /// Transfer leadership to another member
     TransferLeader {

@@ -27,12 +27,12 @@ use super::stored_metadata;
 /// Options of the commands that create a new cluster.
 #[derive(Args)]
 pub(super) struct ReplicaSourceArgs {
-    /// Also use the cluster buffer's replicas in this backup, or data directory of a stopped node;
-    /// the most recent replica of each group wins (repeatable)
+    /// Also use cluster buffer replicas from this backup or stopped node's data directory. Each
+    /// group uses its most recent replica (repeatable)
     #[arg(long, value_name = "DIR")]
     replicas_from: Vec<PathBuf>,
-    /// Continue if the cluster buffer's data of some workflows is missing; they lose their backlog
-    /// and dead letters
+    /// Continue even if some workflows' cluster buffer data is missing. They lose their backlog and
+    /// dead letters
     #[arg(long)]
     partial: bool,
 }

@@ -1,7 +1,6 @@
 //! `hermod config`: shows each configuration key with its value and origin.
 
 use clap::Args;
-use hermod_api::ErrorCode;
 use hermod_host::{
     config::{NodeConfig, RawSettings, variable},
     console::output::{self, CliOutputFormat},
@@ -34,30 +33,22 @@ pub(super) fn run(
     }
     match NodeConfig::new(settings) {
         Ok(_) => Ok(ProcessExit::Success),
-        Err(errors) => {
-            let failure =
-                CommandError::new(ErrorCode::Configuration, ErrorCode::Configuration.title());
-            Err(failure.with_details(errors.details))
-        }
+        Err(errors) => Err(super::invalid_config(errors)),
     }
 }
 
 fn print_table(settings: &RawSettings) {
-    let rows: Vec<_> = settings
-        .all
-        .iter()
-        .map(|setting| {
-            let key = setting.key;
-            let value = setting.redacted();
-            [
-                key.name.to_owned(),
-                value,
-                setting.origin.to_string(),
-                key.summary.to_owned(),
-            ]
-        })
-        .collect();
-    output::table(["KEY", "VALUE", "ORIGIN", "DESCRIPTION"], &rows);
+    let rows = settings.all.iter().map(|setting| {
+        let key = setting.key;
+        let value = setting.redacted();
+        [
+            key.name.to_owned(),
+            value,
+            setting.origin.to_string(),
+            key.summary.to_owned(),
+        ]
+    });
+    output::table(["KEY", "VALUE", "ORIGIN", "DESCRIPTION"], rows);
     for unknown in &settings.unknown_variables {
         output::line(format!("\n{unknown}"));
     }

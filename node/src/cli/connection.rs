@@ -198,11 +198,7 @@ fn test(
     };
     let probe: ExtendedConnectionTestResult = response.parse()?;
     client_args.print(&response.body, |_| print_test(kind, &probe));
-    Ok(if probe.ok {
-        ProcessExit::Success
-    } else {
-        ProcessExit::Failed
-    })
+    Ok(ProcessExit::success_if(probe.ok))
 }
 
 /// Prints the result of a connection test, and each of its findings with the fix.
@@ -245,40 +241,32 @@ fn sanitize(text: &str) -> String {
 }
 
 fn print_connectors(connectors: &UnpagedList<ConnectionView>) {
-    let rows: Vec<_> = connectors
-        .data
-        .iter()
-        .map(|connector| {
-            [
-                cell(&connector.id),
-                cell(&connector.kind),
-                cell(&connector.name),
-                cell(&connector.worker_id),
-                cell(&connector.metadata.changed_at),
-            ]
-        })
-        .collect();
-    output::table(["ID", "TYPE", "NAME", "WORKER", "CHANGED"], &rows);
+    let rows = connectors.data.iter().map(|connector| {
+        [
+            cell(&connector.id),
+            cell(&connector.kind),
+            cell(&connector.name),
+            cell(&connector.worker_id),
+            cell(&connector.metadata.changed_at),
+        ]
+    });
+    output::table(["ID", "TYPE", "NAME", "WORKER", "CHANGED"], rows);
 }
 
 fn print_connections(connections: &UnpagedList<NamedConnectionView>) {
-    let rows: Vec<_> = connections
-        .data
-        .iter()
-        .map(
-            |NamedConnectionView {
-                 definition,
-                 metadata,
-             }| {
-                [
-                    cell(&definition.id),
-                    cell(&definition.kind),
-                    cell(&definition.name),
-                    cell(&definition.allow_editors),
-                    cell(&metadata.changed_at),
-                ]
-            },
-        )
-        .collect();
-    output::table(["ID", "TYPE", "NAME", "EDITORS", "CHANGED"], &rows);
+    let rows = connections.data.iter().map(
+        |NamedConnectionView {
+             definition,
+             metadata,
+         }| {
+            [
+                cell(&definition.id),
+                cell(&definition.kind),
+                cell(&definition.name),
+                cell(&definition.allow_editors),
+                cell(&metadata.changed_at),
+            ]
+        },
+    );
+    output::table(["ID", "TYPE", "NAME", "EDITORS", "CHANGED"], rows);
 }

@@ -181,22 +181,19 @@ impl ConnectorListing {
 }
 
 fn print_table(connectors: &[ConnectorListing]) {
-    let rows: Vec<_> = connectors
-        .iter()
-        .map(|connector| {
-            let spec = connector.spec;
-            [
-                connector.side.to_owned(),
-                spec.kind.to_owned(),
-                connector.guarantees(),
-                connector.verified_with.unwrap_or("-").to_owned(),
-                spec.summary.to_owned(),
-            ]
-        })
-        .collect();
+    let rows = connectors.iter().map(|connector| {
+        let spec = connector.spec;
+        [
+            connector.side.to_owned(),
+            spec.kind.to_owned(),
+            connector.guarantees(),
+            connector.verified_with.unwrap_or("-").to_owned(),
+            spec.summary.to_owned(),
+        ]
+    });
     output::table(
         ["SIDE", "TYPE", "GUARANTEES", "TESTED AGAINST", "SUMMARY"],
-        &rows,
+        rows,
     );
 }
 
@@ -213,7 +210,7 @@ fn print_details(connector: &ConnectorListing) {
     ));
     output::table(
         ["KEY", "TYPE", "DEFAULT", "DESCRIPTION"],
-        &rows(&connector.schema, 60),
+        rows(&connector.schema, 60),
     );
     output::line("\nExample:");
     output::json(&connector.example_document());

@@ -153,7 +153,7 @@ fn print(discovery: &DiscoveryResponse) {
             ]
         })
         .collect();
-    output::table(["NAME", "KIND", "ROWS", "BYTES", "COLUMNS", "KEY"], &rows);
+    output::table(["NAME", "KIND", "ROWS", "BYTES", "COLUMNS", "KEY"], rows);
     for dataset in &discovery.datasets {
         for finding in &dataset.findings {
             let fix = finding.mend.as_ref().map(|fix| format!("; fix: {fix}"));

@@ -19,14 +19,14 @@ use hermod_host::{
 };
 
 use super::{OutputArgs, unasked_server};
-use operation::{DlqOperation, DlqSelection, DlqSeqRange};
+use operation::{DlqOperation, DlqPageRequest, DlqSelection, DlqSeqRange};
 
 const AFTER_HELP: &str = "The target is the first of: `--server`, `--data-dir`, HERMOD_SERVER, the data directory if it \
  exists, and the server you\n\
  are logged in to. If a node is running on the data directory, the command connects to \
  DATA/control.sock; otherwise it\n\
- opens DATA directly. A server responds for all of its nodes. `--node` is needed only if \
- several have the same\n\
+ opens DATA directly. A server covers the whole cluster. Use `--node` if \
+ several nodes have the same\n\
  sequence number.\n\n\
  Examples:\n  \
  hermod dlq list\n  \
@@ -96,7 +96,7 @@ enum DlqCommand {
         filter: DlqFilterArgs,
         #[command(flatten)]
         pace: DlqJobArgs,
-        /// Overwrite rows that a newer message with the same key has written
+        /// Overwrite rows written by a newer message with the same key
         #[arg(long)]
         overwrite: bool,
     },
@@ -170,8 +170,8 @@ impl DlqCommand {
 
 #[derive(Args)]
 struct DlqScopeArgs {
-    /// Workflow ID; optional if only one workflow has dead letters, or to list or count those of
-    /// all workflows
+    /// Workflow ID. Optional if only one workflow has dead letters. Omit it to list or count across
+    /// workflows
     #[arg(value_name = "ID")]
     id: Option<String>,
     /// The same as the ID argument; required for an ID that looks like a sequence number
@@ -378,11 +378,11 @@ fn invocation(action: &DlqCommand) -> Option<DlqInvocation<'_>> {
             closed,
             filter,
         } => {
-            let operation = DlqOperation::List {
+            let operation = DlqOperation::List(DlqPageRequest {
                 from: *from,
                 limit: *limit,
                 closed: *closed,
-            };
+            });
             DlqInvocation {
                 filter,
                 ..basic(common, operation)

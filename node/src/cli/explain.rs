@@ -24,7 +24,7 @@ pub(super) struct ExplainArgs {
 pub(super) fn run(arguments: &ExplainArgs) -> Result<ProcessExit, CommandError> {
     let Some(text) = &arguments.code else {
         let rows = ErrorCode::ALL.map(|code| [code.text().to_owned(), code.title().to_owned()]);
-        output::table(["CODE", "ERROR"], &rows);
+        output::table(["CODE", "ERROR"], rows);
         return Ok(ProcessExit::Success);
     };
     let code = ErrorCode::parse(text).ok_or_else(|| {

@@ -1,9 +1,8 @@
 //! `hermod import FILE…`: converts workflows from the Go version of Hermod.
 
 use std::{
-    fs::{self, OpenOptions},
+    fs,
     io::{self, Write as _},
-    os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
 };
 
@@ -13,6 +12,7 @@ use hermod_engine::{ImportRemarkKind, import};
 use hermod_host::{
     bundle::{self, FileFindingSeverity},
     console::output,
+    data_dir::create_private,
     error::{CommandError, ErrorDetail, ProcessExit},
 };
 use hermod_model::document::BundleRef;
@@ -82,11 +82,7 @@ pub(super) fn run(arguments: &ImportArgs) -> Result<ProcessExit, CommandError> {
         documents.extend(imported.documents);
     }
     write(&documents, arguments.out.as_deref())?;
-    Ok(if is_complete {
-        ProcessExit::Success
-    } else {
-        ProcessExit::Failed
-    })
+    Ok(ProcessExit::success_if(is_complete))
 }
 
 fn import_failure(message: &str, detail: &str) -> CommandError {
@@ -165,12 +161,7 @@ fn save(document: &Value, file: &Path) -> Result<(), CommandError> {
         }
     };
     // Exports contain plaintext secrets.
-    let opened = OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(file);
-    let written = opened.and_then(|mut opened| opened.write_all(text.as_bytes()));
+    let written = create_private(file).and_then(|mut opened| opened.write_all(text.as_bytes()));
     written.map_err(|error| write_failure(file, &error))?;
     output::error_line(format!(
         "{}: workflow `{}`",

@@ -71,7 +71,7 @@ const TEMPLATES: &[WorkflowTemplate] = templates![
 const AFTER_HELP: &str = "The workflow is named after FILE, which is never overwritten. A JSON Schema, \
  `.hermod.schema.json`, is written next to\n\
  it, so that editors with YAML support complete and check its keys.\n\n\
- It has the latest edition, or the latest that your cluster knows if you are logged in or HERMOD_SERVER is set.\n\n\
+ It uses the latest edition. If you are logged in or HERMOD_SERVER is set, it uses your cluster's latest.\n\n\
  Examples:\n  \
  hermod init                                  a workflow that runs without any setup\n  \
  hermod init --list\n  \
@@ -94,11 +94,10 @@ pub(super) struct InitArgs {
 
 pub(super) fn run(arguments: &InitArgs) -> Result<ProcessExit, CommandError> {
     if arguments.list {
-        let rows: Vec<_> = TEMPLATES
+        let rows = TEMPLATES
             .iter()
-            .map(|template| [template.name.to_owned(), template.summary()])
-            .collect();
-        output::table(["TEMPLATE", "DESCRIPTION"], &rows);
+            .map(|template| [template.name.to_owned(), template.summary()]);
+        output::table(["TEMPLATE", "DESCRIPTION"], rows);
         return Ok(ProcessExit::Success);
     }
 

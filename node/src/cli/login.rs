@@ -13,7 +13,6 @@ use hermod_host::{
     error::{CommandError, ProcessExit},
 };
 use hermod_model::resources::{CreatedTokenResponse, NewToken, RoleName};
-use reqwest::Method;
 use serde_json::json;
 
 use super::{ClientArgs, RoleArg};
@@ -90,9 +89,7 @@ pub(super) fn run(arguments: &LoginArgs) -> Result<ProcessExit, CommandError> {
         let written = account.write();
         if written.is_err() {
             // Revoke a token that could not be saved.
-            client
-                .request(Method::DELETE, &["tokens", &account.token_id])
-                .send()?;
+            client.delete(&["tokens", &account.token_id])?;
         }
         let path = written?;
         if let Some(previous) = previous.filter(|previous| previous.server == account.server) {
@@ -155,11 +152,7 @@ pub(super) fn create_token(
     client: &ApiClient,
     body: &NewToken,
 ) -> Result<NewLoginToken, CommandError> {
-    let created: CreatedTokenResponse = client
-        .request(Method::POST, &["tokens"])
-        .body(body)
-        .send()?
-        .parse()?;
+    let created: CreatedTokenResponse = client.post_json(&["tokens"], body)?.parse()?;
     Ok(NewLoginToken {
         id: created.id,
         token: ClientSecret::new(created.token),
@@ -175,9 +168,7 @@ fn token_name() -> String {
 
 /// Revokes the token that the new one replaces.
 fn revoke_previous(client: &ApiClient, previous: &SavedLogin) {
-    let revoked = client
-        .request(Method::DELETE, &["tokens", &previous.token_id])
-        .send();
+    let revoked = client.delete(&["tokens", &previous.token_id]);
     match revoked {
         Ok(_) => {}
         Err(failure) if failure.code == ErrorCode::NoSuchObject => {}
@@ -210,8 +201,5 @@ pub(super) fn logout(arguments: &LogoutArgs) -> Result<ProcessExit, CommandError
 
 fn revoke(account: &SavedLogin) -> Result<(), CommandError> {
     let client = ApiClient::from_account(account)?;
-    client
-        .request(Method::DELETE, &["tokens", &account.token_id])
-        .send()
-        .map(drop)
+    client.delete(&["tokens", &account.token_id]).map(drop)
 }

@@ -18,7 +18,7 @@ use super::ClientArgs;
 
 const SECRET_VARIABLE: &str = "QUEUE_SECRET";
 
-const AFTER_HELP: &str = "It needs the queue's secret, and no login.\n\n\
+const AFTER_HELP: &str = "Requires the queue's secret, but no login.\n\n\
     Examples:\n  QUEUE_SECRET=… hermod queue receive orders\n  \
     hermod queue receive orders --secret-file secret.txt --delete --follow";
 
@@ -34,7 +34,8 @@ pub(super) struct QueueArgs {
 
 #[derive(Subcommand)]
 enum QueueCommand {
-    /// Print the next message of some keys; without `--delete` they return, and count as a failed attempt
+    /// Print messages, in order per key. Without `--delete`, each is redelivered and counts as a
+    /// failed attempt
     Receive(QueueReceiveArgs),
 }
 
@@ -46,7 +47,7 @@ struct QueueReceiveArgs {
     /// File with the queue's secret [default: the variable `QUEUE_SECRET`]
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
-    /// The most messages to receive at once
+    /// Maximum number of messages per request
     #[arg(short = 'n', long, value_name = "N", default_value_t = 10)]
     limit: u16,
     /// How long to wait for a message, up to 20

@@ -41,7 +41,7 @@ pub(super) struct RunArgs {
     /// exit
     #[arg(long)]
     clean_up: bool,
-    /// Forget how far earlier runs have read, and deliver everything again; dead letters are kept
+    /// Reset the source position and deliver everything again. Dead letters are kept
     #[arg(long, conflicts_with = "clean_up")]
     from_start: bool,
     /// With --from-start, also discard the undelivered messages and dead letters of earlier runs
@@ -57,10 +57,7 @@ pub(super) fn run(
     let mut documents = bundle::load_validated(std::slice::from_ref(&arguments.file))?;
     // A valid file contains exactly one document.
     let Some((_, document)) = documents.pop() else {
-        return Err(CommandError::new(
-            ErrorCode::Document,
-            ErrorCode::Document.title(),
-        ));
+        return Err(bundle::invalid(&[]));
     };
     if arguments.clean_up {
         return clean_up(config, &document.checked.plan);

@@ -13,7 +13,6 @@ use hermod_model::{
     document::SchemaRef,
     resources::{SchemaDraft, SchemaReference, SchemaView, UnpagedList, ValidationResponse},
 };
-use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::ClientArgs;
@@ -167,11 +166,7 @@ pub(super) fn run(arguments: &SchemaArgs) -> Result<ProcessExit, CommandError> {
                     output::line(cell(&problem.message));
                 }
             });
-            return Ok(if is_valid {
-                ProcessExit::Success
-            } else {
-                ProcessExit::Failed
-            });
+            return Ok(ProcessExit::success_if(is_valid));
         }
         SchemaCommand::Delete { name } => {
             client.remove(&["schemas", name], false)?;
@@ -216,7 +211,7 @@ fn submit(
         description: None,
         compatibility: draft.compatibility.clone(),
     };
-    Ok(client.request(Method::POST, path).body(&body).send()?.body)
+    Ok(client.post_json(path, &body)?.body)
 }
 
 fn read(file: &Path) -> Result<String, CommandError> {
@@ -227,21 +222,17 @@ fn read(file: &Path) -> Result<String, CommandError> {
 }
 
 fn print_list(schemas: &UnpagedList<SchemaView>) {
-    let rows: Vec<_> = schemas
-        .data
-        .iter()
-        .map(|schema| {
-            [
-                cell(&schema.id),
-                cell(&schema.version),
-                cell(&schema.compatibility),
-                cell(&schema.owner),
-                cell(&schema.metadata.changed_at),
-            ]
-        })
-        .collect();
+    let rows = schemas.data.iter().map(|schema| {
+        [
+            cell(&schema.id),
+            cell(&schema.version),
+            cell(&schema.compatibility),
+            cell(&schema.owner),
+            cell(&schema.metadata.changed_at),
+        ]
+    });
     output::table(
         ["NAME", "VERSION", "COMPATIBILITY", "OWNER", "CHANGED"],
-        &rows,
+        rows,
     );
 }

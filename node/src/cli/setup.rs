@@ -26,8 +26,7 @@ const AFTER_HELP: &str = "The password is read from the terminal without echo, o
  standard input.\n\n\
  On a server that is already set up, `--user NAME` resets that administrator's password, \
  removes their second factor and\n\
- revokes their sessions, or creates the administrator if the name is unused. A stopped node does \
- so at its next start.\n\n\
+ revokes their sessions, or creates the administrator if the name is unused. A stopped node applies this at startup.\n\n\
  Examples:\n  \
  hermod setup                                     create `admin` on the node running on this \
  data directory\n  \

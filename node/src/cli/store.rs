@@ -1,9 +1,8 @@
 //! `hermod store`: exports the metadata store and imports it into a store of any type.
 
 use std::{
-    fs::{self, File, OpenOptions},
+    fs::{self, File},
     io::{self, BufReader},
-    os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
 };
 
@@ -51,8 +50,8 @@ enum StoreCommand {
     },
     /// Allow metadata changes again after `export --hold`
     Release,
-    /// Re-encrypt all secrets with a new key. All members of a Raft store must be running, unless
-    /// it has only one; all nodes that share a database must be stopped
+    /// Re-encrypt all secrets with a new key. With a multi-node Raft store, all members must be
+    /// running. With a shared database, all nodes must be stopped
     Rekey,
     /// Create a store from an export; the node on the data directory must be stopped
     Import {
@@ -136,12 +135,7 @@ pub(super) fn write_copy(
     to: &Path,
     request: &ControlRequest,
 ) -> Result<StoreExport, CommandError> {
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(to)
-        .map_err(io_failure(to))?;
+    let mut file = data_dir::create_private(to).map_err(io_failure(to))?;
     let copied = copy(config, request, &mut file, to);
     if copied.is_err() {
         // Remove the incomplete file.

@@ -3,12 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use hermod_api::ErrorCode;
 use hermod_engine::TestOutcome;
 use hermod_host::{
     bundle::{self, FileFindingSeverity},
     console::output::{self, CliOutputFormat},
-    error::{CommandError, ErrorDetail, ProcessExit},
+    error::{CommandError, ProcessExit},
 };
 use serde_json::json;
 
@@ -41,11 +40,7 @@ pub(super) fn run(arguments: &WorkflowTestArgs) -> Result<ProcessExit, CommandEr
             let findings = problems.iter();
             let findings =
                 findings.map(|problem| valid.finding(&file, FileFindingSeverity::Error, problem));
-            let details = findings
-                .map(|finding| ErrorDetail::from(&finding))
-                .collect();
-            CommandError::new(ErrorCode::Document, ErrorCode::Document.title())
-                .with_details(details)
+            bundle::invalid(&findings.collect::<Vec<_>>())
         })?;
         if tests.outcomes.is_empty() {
             let notice = format!(
@@ -78,11 +73,7 @@ pub(super) fn run(arguments: &WorkflowTestArgs) -> Result<ProcessExit, CommandEr
             output::json(&json!({"passed": passed, "failed": failed, "tests": results}));
         }
     }
-    Ok(if failed == 0 {
-        ProcessExit::Success
-    } else {
-        ProcessExit::Failed
-    })
+    Ok(ProcessExit::success_if(failed == 0))
 }
 
 fn print_outcome(workflow: &str, outcome: &TestOutcome) {

@@ -9,7 +9,6 @@ use hermod_host::{
     error::{CommandError, ProcessExit},
 };
 use hermod_model::resources::{NewToken, TokenView, UnpagedList};
-use reqwest::Method;
 use serde_json::json;
 
 use super::{ClientArgs, RoleArg, login};
@@ -106,7 +105,7 @@ pub(super) fn run(arguments: &TokenArgs) -> Result<ProcessExit, CommandError> {
         }
         TokenCommand::Revoke { id } => {
             let client = arguments.client.client()?;
-            client.request(Method::DELETE, &["tokens", id]).send()?;
+            client.delete(&["tokens", id])?;
             let response = json!({"id": id, "revoked": true});
             arguments.client.print(&response, |_| {
                 output::line(format!("revoked token `{id}`"));
@@ -117,27 +116,23 @@ pub(super) fn run(arguments: &TokenArgs) -> Result<ProcessExit, CommandError> {
 }
 
 fn print(tokens: &UnpagedList<TokenView>) {
-    let rows: Vec<_> = tokens
-        .data
-        .iter()
-        .map(|token| {
-            let scopes = match token.scopes.as_slice() {
-                [] => "all".to_owned(),
-                scopes => scopes.join(","),
-            };
-            [
-                cell(&token.id),
-                cell(&token.name),
-                cell(&token.user),
-                cell(&token.role),
-                scopes,
-                cell(&token.created_at),
-                cell(&token.expires_at),
-            ]
-        })
-        .collect();
+    let rows = tokens.data.iter().map(|token| {
+        let scopes = match token.scopes.as_slice() {
+            [] => "all".to_owned(),
+            scopes => scopes.join(","),
+        };
+        [
+            cell(&token.id),
+            cell(&token.name),
+            cell(&token.user),
+            cell(&token.role),
+            scopes,
+            cell(&token.created_at),
+            cell(&token.expires_at),
+        ]
+    });
     output::table(
         ["ID", "NAME", "USER", "ROLE", "SCOPES", "CREATED", "EXPIRES"],
-        &rows,
+        rows,
     );
 }

@@ -83,8 +83,7 @@ enum UserCommand {
         #[arg(value_name = "NAME")]
         name: String,
     },
-    /// Set your own password, which ends your other sessions, or another user's, which ends all of
-    /// theirs
+    /// Set a user's password and end their sessions
     Password {
         /// Username [default: your own]
         #[arg(value_name = "NAME")]
@@ -127,10 +126,7 @@ pub(super) fn run(arguments: &UserArgs) -> Result<ProcessExit, CommandError> {
                 full_name: full_name.clone(),
                 email: email.clone(),
             };
-            let response = client
-                .request(Method::POST, &["users"])
-                .body(&body)
-                .send()?;
+            let response = client.post_json(&["users"], &body)?;
             arguments.client.print(&response.body, |_| {
                 output::line(format!("created user `{name}` ({})", cell(&body.role)));
             });
@@ -204,22 +200,18 @@ fn print_outcome(arguments: &UserArgs, name: &str, outcome: &str) {
 }
 
 fn print(users: &UnpagedList<UserView>) {
-    let rows: Vec<_> = users
-        .data
-        .iter()
-        .map(|user| {
-            [
-                cell(&user.username),
-                cell(&user.role),
-                cell(&user.disabled),
-                cell(&user.full_name),
-                cell(&user.email),
-                cell(&user.changed_at),
-            ]
-        })
-        .collect();
+    let rows = users.data.iter().map(|user| {
+        [
+            cell(&user.username),
+            cell(&user.role),
+            cell(&user.disabled),
+            cell(&user.full_name),
+            cell(&user.email),
+            cell(&user.changed_at),
+        ]
+    });
     output::table(
         ["NAME", "ROLE", "DISABLED", "FULL NAME", "EMAIL", "CHANGED"],
-        &rows,
+        rows,
     );
 }

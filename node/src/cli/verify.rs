@@ -10,6 +10,7 @@ use clap::Args;
 use hermod_api::ErrorCode;
 use hermod_copy::ensure_verification_ran;
 use hermod_host::{
+    bundle::has_document_extension,
     client,
     config::NodeConfig,
     console::{
@@ -19,7 +20,6 @@ use hermod_host::{
     error::{CommandError, ProcessExit},
 };
 use hermod_verify::{Verification, VerificationOptions, VerificationOutcome, VerificationState};
-use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{
@@ -87,9 +87,7 @@ pub(super) fn run(
     options.rows_per_second = arguments.rows_per_second;
     options.stall_timeout_seconds = arguments.stall_timeout;
     let path = Path::new(&arguments.workflow);
-    let extension = path.extension().and_then(|extension| extension.to_str());
-    let extension = extension.map(str::to_ascii_lowercase);
-    if !matches!(extension.as_deref(), Some("json" | "yaml" | "yml")) {
+    if !has_document_extension(path) {
         let verify = || finish(arguments, &on_server(arguments, &options)?);
         if !data_dir_given {
             return verify();
@@ -133,15 +131,8 @@ fn on_server(
     let (client, workflow) = (arguments.client.client()?, arguments.workflow.as_str());
     let path = ["workflows", workflow, "verification"];
     if arguments.repair {
-        PreviewArgs::default().show(
-            &arguments.client,
-            &client,
-            &WorkflowAction {
-                workflow,
-                name: "repair",
-                sinks: &arguments.sinks,
-            },
-        )?;
+        let action = WorkflowAction::new(workflow, "repair", &arguments.sinks);
+        PreviewArgs::default().show(&arguments.client, &client, &action)?;
     }
 
     let response = if arguments.cancel {
@@ -149,10 +140,7 @@ fn on_server(
     } else if arguments.last {
         client.get(&path)?
     } else {
-        client
-            .request(Method::POST, &path)
-            .body(&json!(options))
-            .send()?
+        client.post_json(&path, &json!(options))?
     };
 
     let mut verification = parse(response.body)?;

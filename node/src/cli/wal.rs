@@ -176,37 +176,32 @@ fn open_failure(directory: &Path, error: &LogOpenError) -> CommandError {
 
 fn print_inspection(inspection: &LogInspection) {
     print_summary(inspection);
-    let rows: Vec<_> = inspection
-        .segments
-        .iter()
-        .map(|segment| {
-            let state = match (segment.readable, segment.table_readable) {
-                (true, true) => "ok",
-                (true, false) => "table unreadable",
-                (false, _) => "header unreadable",
-            };
-            [
-                segment.number.to_string(),
-                segment.bytes.to_string(),
-                segment.table_bytes.to_string(),
-                segment.first_batch.to_string(),
-                state.to_owned(),
-            ]
-        })
-        .collect();
+    let rows = inspection.segments.iter().map(|segment| {
+        let state = match (segment.readable, segment.table_readable) {
+            (true, true) => "ok",
+            (true, false) => "table unreadable",
+            (false, _) => "header unreadable",
+        };
+        [
+            segment.number.to_string(),
+            segment.bytes.to_string(),
+            segment.table_bytes.to_string(),
+            segment.first_batch.to_string(),
+            state.to_owned(),
+        ]
+    });
     output::line("");
     output::table(
         ["SEGMENT", "BYTES", "TABLE BYTES", "FIRST BATCH", "STATE"],
-        &rows,
+        rows,
     );
     print_streams(inspection);
-    let rows: Vec<_> = inspection
+    let rows = inspection
         .registers
         .iter()
-        .map(|(name, bytes)| [name.clone(), bytes.to_string()])
-        .collect();
+        .map(|(name, bytes)| [name.clone(), bytes.to_string()]);
     output::line("");
-    output::table(["REGISTER", "BYTES"], &rows);
+    output::table(["REGISTER", "BYTES"], rows);
 }
 
 fn print_verification(verification: &LogVerification) {
@@ -215,23 +210,18 @@ fn print_verification(verification: &LogVerification) {
         "read {} batches with {} records",
         verification.batches, verification.records
     ));
-    let rows: Vec<_> = verification
-        .inspection
-        .segments
-        .iter()
-        .map(|segment| {
-            let live = segment.live_bytes.unwrap_or_default();
-            let share = 100 * live / segment.bytes.max(1);
-            [
-                segment.number.to_string(),
-                segment.bytes.to_string(),
-                live.to_string(),
-                format!("{share} %"),
-            ]
-        })
-        .collect();
+    let rows = verification.inspection.segments.iter().map(|segment| {
+        let live = segment.live_bytes.unwrap_or_default();
+        let share = 100 * live / segment.bytes.max(1);
+        [
+            segment.number.to_string(),
+            segment.bytes.to_string(),
+            live.to_string(),
+            format!("{share} %"),
+        ]
+    });
     output::line("");
-    output::table(["SEGMENT", "BYTES", "LIVE BYTES", "SHARE"], &rows);
+    output::table(["SEGMENT", "BYTES", "LIVE BYTES", "SHARE"], rows);
     print_streams(&verification.inspection);
     let verdict = if verification.healthy {
         "no damage"
@@ -262,26 +252,22 @@ fn print_summary(inspection: &LogInspection) {
 }
 
 fn print_streams(inspection: &LogInspection) {
-    let rows: Vec<_> = inspection
-        .streams
-        .iter()
-        .map(|stream| {
-            [
-                stream.name.clone(),
-                stream.first.0.to_string(),
-                stream.next.0.to_string(),
-                stream.records.to_string(),
-                stream.lost.to_string(),
-                stream
-                    .bytes
-                    .map_or_else(|| "–".to_owned(), |bytes| bytes.to_string()),
-            ]
-        })
-        .collect();
+    let rows = inspection.streams.iter().map(|stream| {
+        [
+            stream.name.clone(),
+            stream.first.0.to_string(),
+            stream.next.0.to_string(),
+            stream.records.to_string(),
+            stream.lost.to_string(),
+            stream
+                .bytes
+                .map_or_else(|| "–".to_owned(), |bytes| bytes.to_string()),
+        ]
+    });
     output::line("");
     output::table(
         ["STREAM", "FIRST", "NEXT", "RECORDS", "LOST", "BYTES"],
-        &rows,
+        rows,
     );
 }
 

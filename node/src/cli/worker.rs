@@ -104,22 +104,18 @@ fn remove(client_args: &ClientArgs, client: &ApiClient, id: &str) -> Result<(), 
 }
 
 fn print(workers: &UnpagedList<WorkerView>) {
-    let rows: Vec<_> = workers
-        .data
-        .iter()
-        .map(|worker| {
-            [
-                cell(&worker.id),
-                cell(&worker.name),
-                cell(&worker.node),
-                cell(&worker.alive),
-                cell(&worker.draining),
-                cell(&worker.workflows),
-                cell(&worker.seen_at),
-                cell(&worker.state.map(|state| state.to_string())),
-            ]
-        })
-        .collect();
+    let rows = workers.data.iter().map(|worker| {
+        [
+            cell(&worker.id),
+            cell(&worker.name),
+            cell(&worker.node),
+            cell(&worker.alive),
+            cell(&worker.draining),
+            cell(&worker.workflows),
+            cell(&worker.seen_at),
+            cell(&worker.state.map(|state| state.to_string())),
+        ]
+    });
     output::table(
         [
             "ID",
@@ -131,6 +127,6 @@ fn print(workers: &UnpagedList<WorkerView>) {
             "LAST SEEN",
             "STATE",
         ],
-        &rows,
+        rows,
     );
 }

@@ -95,7 +95,7 @@ enum WorkflowCommand {
     },
     /// Start a workflow
     Start(WorkflowIdArg),
-    /// Stop a workflow; what it has not delivered within a few seconds waits for its next start
+    /// Stop a workflow. Messages not delivered within a few seconds wait for its next start
     Stop {
         #[command(flatten)]
         named: WorkflowIdArg,
@@ -111,25 +111,26 @@ enum WorkflowCommand {
     Skip(backlog::WorkflowSkipArgs),
     /// Send retained messages through the workflow again
     Resend(backlog::WorkflowResendArgs),
-    /// Apply the current steps to the messages that an earlier version has accepted
+    /// Apply the current steps to messages accepted by an earlier version
     ApplyToBacklog(backlog::ApplyToBacklogArgs),
     /// Show the status of one workflow or of all workflows
     Status(StatusSelection),
-    /// Send the message that blocks a sink to the dead-letter queue, so that the later ones are
-    /// delivered
+    /// Unblock a sink by moving the blocking message to the dead-letter queue
     Unblock(remedy::UnblockArgs),
-    /// Deliver again what a sink's target has lost by going back in time
+    /// Redeliver the messages that a sink's target lost in a restore or failover
     Heal(remedy::SinkRemedyArgs),
-    /// Let a sink go on without what its target has lost, or clear the mark of such a loss
+    /// Resume a sink without the messages its target lost, or clear a recorded loss
     AcceptLoss(remedy::SinkRemedyArgs),
-    /// Let a source that has failed with a gap go on at the present, with its tables marked as diverged
+    /// Resume a source that failed with a gap, skipping the missing changes. Marks its tables as
+    /// diverged
     AcceptGap(remedy::AcceptGapArgs),
     /// Show each table's phase, rows, lag, last schema change, last verification and divergence
     Tables(tables::WorkflowTablesArgs),
-    /// Snapshot tables again, which empties them first in most databases, while their changes keep streaming
+    /// Re-snapshot tables while changes keep streaming. In most databases, this first empties the
+    /// target tables
     Snapshot(tables::WorkflowSnapshotArgs),
-    /// Wait until the sinks have everything that the source has committed, and advance their
-    /// sequences; fails if a table is diverged, unverified, paused or not captured
+    /// Wait until the sinks catch up with the source, then advance their sequences. Fails if a
+    /// table is diverged, unverified, paused or not captured
     Wait(wait::WorkflowWaitArgs),
     /// Validate a saved workflow, or validate a file against the server's connectors, sources and
     /// sinks
@@ -224,11 +225,7 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
             discard,
             preview,
         } => {
-            let action = WorkflowAction {
-                workflow: &named.id,
-                name: "delete",
-                sinks: &[],
-            };
+            let action = WorkflowAction::new(&named.id, "delete", &[]);
             if preview.show(client_args, &client, &action)? {
                 delete(client_args, &client, &named.id, *discard)?;
             }
@@ -307,48 +304,40 @@ fn delete(
 }
 
 fn print_list(workflows: &UnpagedList<WorkflowView<StateName>>) {
-    let rows: Vec<_> = workflows
-        .data
-        .iter()
-        .map(|workflow| {
-            [
-                cell(&workflow.id),
-                cell(&workflow.name),
-                cell(&workflow.active),
-                status::state_label(
-                    workflow
-                        .status
-                        .as_ref()
-                        .and_then(|status| status.state.as_deref()),
-                ),
-                cell(&workflow.version),
-                cell(&workflow.owner),
-                cell(&workflow.metadata.changed_at),
-            ]
-        })
-        .collect();
+    let rows = workflows.data.iter().map(|workflow| {
+        [
+            cell(&workflow.id),
+            cell(&workflow.name),
+            cell(&workflow.active),
+            status::state_label(
+                workflow
+                    .status
+                    .as_ref()
+                    .and_then(|status| status.state.as_deref()),
+            ),
+            cell(&workflow.version),
+            cell(&workflow.owner),
+            cell(&workflow.metadata.changed_at),
+        ]
+    });
     output::table(
         [
             "ID", "NAME", "ACTIVE", "STATE", "VERSION", "NODE", "CHANGED",
         ],
-        &rows,
+        rows,
     );
 }
 
 fn print_versions(versions: &UnpagedList<WorkflowVersionView>) {
-    let rows: Vec<_> = versions
-        .data
-        .iter()
-        .map(|version| {
-            [
-                cell(&version.version),
-                cell(&version.saved_at),
-                cell(&version.author),
-                cell(&version.message),
-            ]
-        })
-        .collect();
-    output::table(["VERSION", "SAVED", "AUTHOR", "MESSAGE"], &rows);
+    let rows = versions.data.iter().map(|version| {
+        [
+            cell(&version.version),
+            cell(&version.saved_at),
+            cell(&version.author),
+            cell(&version.message),
+        ]
+    });
+    output::table(["VERSION", "SAVED", "AUTHOR", "MESSAGE"], rows);
 }
 
 /// Adds the command that stops a workflow, if it could not be deleted because it is active.

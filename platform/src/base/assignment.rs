@@ -1,6 +1,6 @@
 //! Assigns workflows to workers.
 
-use std::{collections::HashSet, hash::Hasher};
+use std::collections::HashSet;
 
 use hermod_model::document::{BundleRef, ConnectorRef};
 use serde::{Deserialize, Serialize};
@@ -118,36 +118,19 @@ impl WorkerShard {
 /// Hashes a workflow and worker pair. Must be stable across nodes and versions, so that all nodes
 /// agree.
 fn hash(workflow: &str, worker: &str) -> u64 {
-    let mut hasher = FnvHasher::default();
-    hasher.write(workflow.as_bytes());
-    hasher.write(&[0]);
-    hasher.write(worker.as_bytes());
+    let bytes = workflow.bytes().chain([0]).chain(worker.bytes());
     // FNV alone barely mixes the last bytes into the highest bits.
-    let mut mixed = hasher.finish();
+    let mut mixed = fnv(bytes);
     mixed = (mixed ^ (mixed >> 33)).wrapping_mul(0xff51_afd7_ed55_8ccd);
     mixed = (mixed ^ (mixed >> 33)).wrapping_mul(0xc4ce_b9fe_1a85_ec53);
     mixed ^ (mixed >> 33)
 }
 
 /// FNV-1a, 64 bits. Source: draft-eastlake-fnv.
-struct FnvHasher(u64);
-
-impl Default for FnvHasher {
-    fn default() -> Self {
-        Self(0xcbf2_9ce4_8422_2325)
-    }
-}
-
-impl Hasher for FnvHasher {
-    fn write(&mut self, bytes: &[u8]) {
-        for byte in bytes {
-            self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
-        }
-    }
-
-    fn finish(&self) -> u64 {
-        self.0
-    }
+fn fnv(bytes: impl Iterator<Item = u8>) -> u64 {
+    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+        (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)
+    })
 }
 
 #[cfg(test)]

@@ -1,6 +1,12 @@
-//! Converts metadata store errors to API errors.
+//! Builds the errors of the API and of commands, and converts metadata store errors to them.
 
-use hermod_api::platform::{PlatformError, PlatformErrorKind};
+use std::fmt::Display;
+
+use hermod_api::{
+    ErrorCode,
+    platform::{PlatformError, PlatformErrorKind},
+};
+use hermod_host::error::CommandError;
 use hermod_storage::{StoreError, StoreErrorKind, registry};
 
 pub(crate) fn from_store_error(error: &StoreError) -> PlatformError {
@@ -17,6 +23,26 @@ pub(crate) fn from_store_error(error: &StoreError) -> PlatformError {
 pub(crate) fn from_registry_error(error: &registry::RegistryError) -> PlatformError {
     match error {
         registry::RegistryError::Store(error) => from_store_error(error),
-        other => PlatformError::new(PlatformErrorKind::Unavailable, other.to_string()),
+        other => unavailable(other),
     }
+}
+
+pub(crate) fn conflict(message: impl Display) -> PlatformError {
+    PlatformError::new(PlatformErrorKind::Conflict, message.to_string())
+}
+
+pub(crate) fn invalid(message: impl Display) -> PlatformError {
+    PlatformError::new(PlatformErrorKind::Invalid, message.to_string())
+}
+
+pub(crate) fn unavailable(message: impl Display) -> PlatformError {
+    PlatformError::new(PlatformErrorKind::Unavailable, message.to_string())
+}
+
+pub(crate) fn not_running() -> PlatformError {
+    conflict("the workflow is not running")
+}
+
+pub(crate) fn store_failure(error: impl Display) -> CommandError {
+    CommandError::new(ErrorCode::Store, error)
 }

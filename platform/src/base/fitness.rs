@@ -3,14 +3,12 @@
 //! Nodes tell each other directly, in their replies to link probes. The metadata store would not
 //! do, because a slow node's copy of it is out of date.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
+
+use super::mutex::lock;
 
 /// Syncs that take this long are reported as slow.
 const SLOW_SYNC_MS: u64 = 200;
@@ -72,16 +70,16 @@ struct Reports {
 
 impl FitnessTable {
     pub(crate) fn own(&self) -> NodeFitness {
-        self.lock().own
+        lock(&self.0).own
     }
 
     pub(crate) fn set_own(&self, fitness: NodeFitness) {
-        self.lock().own = fitness;
+        lock(&self.0).own = fitness;
     }
 
     /// Returns the peers that have reported lately, by node ID.
     pub(crate) fn peers(&self) -> BTreeMap<u64, NodeFitness> {
-        let mut reports = self.lock();
+        let mut reports = lock(&self.0);
         reports
             .peers
             .retain(|_, (received, _)| received.elapsed() < REPORT_VALIDITY);
@@ -93,7 +91,7 @@ impl FitnessTable {
     }
 
     pub(crate) fn set_peer(&self, node: u64, fitness: NodeFitness) {
-        self.lock().peers.insert(node, (Instant::now(), fitness));
+        lock(&self.0).peers.insert(node, (Instant::now(), fitness));
     }
 
     /// Returns whether the latest sync of any node was slow.
@@ -102,10 +100,6 @@ impl FitnessTable {
             .into_values()
             .chain([self.own()])
             .any(|node| node.latest_sync_ms >= SLOW_SYNC_MS)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Reports> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -30,6 +30,7 @@ use super::{
     tombstones,
 };
 use crate::{
+    base::error::{conflict, invalid},
     cluster_buffer::placement::{self, RequestedBuffer},
     context::{PlatformContext, workflow_lease_name},
 };
@@ -183,7 +184,7 @@ pub(crate) async fn handle(
         }
         BufferMigrationRequest::Records { stream, from } => {
             let records = engine.export_records(&stream, from).await;
-            let records = records.map_err(|error| conflict(&error))?;
+            let records = records.map_err(conflict)?;
             to_json(&encode_records(&records))
         }
         BufferMigrationRequest::RecordDigest {
@@ -193,7 +194,7 @@ pub(crate) async fn handle(
         } => record_digest(context, group, &stream, from).await,
         BufferMigrationRequest::Remove { workflow, digest } => {
             let removed = engine.remove_exported(&workflow, digest).await;
-            to_json(&removed.map_err(|error| conflict(&error))?)
+            to_json(&removed.map_err(conflict)?)
         }
         BufferMigrationRequest::AdoptDeadLetters {
             workflow,
@@ -201,7 +202,7 @@ pub(crate) async fn handle(
             id,
             records,
         } => {
-            let records = decode_records(&records).map_err(|error| conflict(&error))?;
+            let records = decode_records(&records).map_err(conflict)?;
             let chunk = DeadLetterChunk { id, records };
             let adoption = engine.adopt_dead_letters(&workflow, is_replicated, chunk);
             write_dead_letters(context, &workflow, is_replicated, adoption).await
@@ -215,7 +216,7 @@ pub(crate) async fn handle(
         }
         BufferMigrationRequest::AdoptKeys { workflow, record } => {
             let adopted = key_transfer::adopt(context, &workflow, &record).await;
-            to_json(&adopted.map_err(|error| conflict(&error))?)
+            to_json(&adopted.map_err(conflict)?)
         }
         BufferMigrationRequest::SendKeys {
             workflow,
@@ -223,7 +224,7 @@ pub(crate) async fn handle(
             to,
         } => {
             let sent = key_transfer::send_on_request(context, &workflow, since, to).await;
-            to_json(&sent.map_err(|error| conflict(&error))?)
+            to_json(&sent.map_err(conflict)?)
         }
         BufferMigrationRequest::Release { workflow } => release(context, &workflow).await,
     }
@@ -236,18 +237,14 @@ async fn manifest(
 ) -> Result<Value, PlatformError> {
     tombstones::apply(context, workflow, ReadConsistency::Latest)
         .await
-        .map_err(|error| conflict(&error))?;
+        .map_err(conflict)?;
 
     let engine = &context.engine;
     engine
         .retire_if_fenced(workflow, &context.metadata.id(), since)
         .await
-        .map_err(|error| conflict(&error))?;
-    to_json(
-        &engine
-            .export_manifest(workflow)
-            .map_err(|error| conflict(&error))?,
-    )
+        .map_err(conflict)?;
+    to_json(&engine.export_manifest(workflow).map_err(conflict)?)
 }
 
 async fn release(context: &PlatformContext, workflow: &str) -> Result<Value, PlatformError> {
@@ -255,11 +252,7 @@ async fn release(context: &PlatformContext, workflow: &str) -> Result<Value, Pla
     let Some(group) = group.filter(|_| context.engine.workflow(workflow).is_none()) else {
         return to_json(&false);
     };
-    group
-        .log
-        .release(workflow)
-        .await
-        .map_err(|error| conflict(&error))?;
+    group.log.release(workflow).await.map_err(conflict)?;
     to_json(&true)
 }
 
@@ -269,7 +262,7 @@ async fn record_digest(
     stream: &str,
     from: u64,
 ) -> Result<Value, PlatformError> {
-    let not_leader = || conflict(&"the buffer group is electing a leader");
+    let not_leader = || conflict("the buffer group is electing a leader");
     let mut sessions = context
         .cluster_buffer
         .group(group)
@@ -282,11 +275,7 @@ async fn record_digest(
         .ok_or_else(not_leader)?;
 
     let digest = RecordDigest::read(&session.log, stream, from).await;
-    to_json(&digest.map_err(|error| conflict(&error))?)
-}
-
-fn conflict(error: &dyn ToString) -> PlatformError {
-    PlatformError::new(PlatformErrorKind::Conflict, error.to_string())
+    to_json(&digest.map_err(conflict)?)
 }
 
 /// Runs `write` and responds with `true`, unless the queue is replicated and not writable here.
@@ -302,7 +291,7 @@ async fn write_dead_letters(
     if is_replicated && lease.is_none() {
         return to_json(&false);
     }
-    write.await.map_err(|error| conflict(&error))?;
+    write.await.map_err(conflict)?;
     to_json(&true)
 }
 
@@ -324,8 +313,7 @@ pub(crate) async fn call<T: DeserializeOwned>(
 ) -> Result<T, PlatformError> {
     match peer {
         Some(peer) => call_peer(context, peer, NodeRuntimeRequest::BufferMigration(request)).await,
-        None => serde_json::from_value(handle(context, request).await?)
-            .map_err(|error| PlatformError::new(PlatformErrorKind::Invalid, error.to_string())),
+        None => serde_json::from_value(handle(context, request).await?).map_err(invalid),
     }
 }
 

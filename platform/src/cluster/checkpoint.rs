@@ -4,7 +4,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
 use hermod_model::document::{StepRef, WorkflowRef};
 use hermod_sdk::Position;
-use hermod_storage::{ObjectKey, ObjectKind, ReadConsistency};
+use hermod_storage::{ObjectKey, ObjectKind};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -74,7 +74,7 @@ pub(crate) async fn has_saved_state(
         return false;
     };
     let key = checkpoint_key(workflow, source);
-    let stored = context.store().get(&key, ReadConsistency::Local);
+    let stored = context.local_object(&key);
     let checkpoint =
         stored.await.ok().flatten().and_then(|object| {
             serde_json::from_slice::<StoredSourceCheckpoint>(&object.document).ok()

@@ -2,7 +2,7 @@
 
 use hermod_api::platform::DiskSpace;
 use hermod_storage::{
-    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreOperation, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, StoreOperation, StoreTransaction,
     registry::WorkerRecord,
 };
 use serde_json::{Map, Value, json};
@@ -26,11 +26,7 @@ pub(crate) async fn heartbeat_operation(
     is_leaving: bool,
 ) -> Option<StoreOperation> {
     let key = ObjectKey::new(ObjectKind::Worker, context.guid.as_str());
-    let existing = context
-        .store()
-        .get(&key, ReadConsistency::Local)
-        .await
-        .ok()?;
+    let existing = context.local_object(&key).await.ok()?;
     let mut document: Map<String, Value> = existing
         .as_ref()
         .and_then(|object| serde_json::from_slice(&object.document).ok())

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use hermod_engine::internal::GatedFormat;
 use hermod_storage::{
-    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreObject,
-    StoreTransaction, internal::allow_audit_reserve, registry::WorkerRecord,
+    ObjectKey, ObjectKind, ObjectPrecondition, Revision, StoreObject, StoreTransaction,
+    internal::allow_audit_reserve, registry::WorkerRecord,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -80,11 +80,7 @@ pub(crate) async fn follow(context: &PlatformContext, stop: CancellationToken) {
             () = stop.cancelled() => return,
         }
         // The store may have been unreachable at startup.
-        if let Ok(None) = context
-            .store()
-            .get(&own_key(context), ReadConsistency::Local)
-            .await
-        {
+        if let Ok(None) = context.local_object(&own_key(context)).await {
             publish(context).await;
         }
         refresh(context).await;
@@ -117,10 +113,7 @@ async fn publish(context: &PlatformContext) -> bool {
 /// Refreshes the levels of all members. Returns whether each has reported one or is known to run an
 /// older version.
 async fn refresh(context: &PlatformContext) -> bool {
-    let reports =
-        context
-            .registry()
-            .list_by_prefix(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
+    let reports = context.local_settings(PREFIX);
     let (Ok(reports), Ok(workers)) = (reports.await, context.registry().workers().await) else {
         return false;
     };

@@ -6,7 +6,7 @@ mod wire;
 
 use std::{
     collections::HashSet,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Mutex, Weak},
     time::Duration,
 };
 
@@ -27,6 +27,7 @@ use super::{
     rpc::{NodeRuntimeRequest, call_peer},
 };
 use crate::{
+    base::mutex::lock,
     context::{PlatformContext, workflow_lease_name},
     documents::{
         compatibility::CLUSTER_BUFFER,
@@ -147,9 +148,9 @@ impl PushForwarder {
             () = self.wait_until_replaced(workflow, &peer) => return Err(ForwardOutcome::OutcomeUnknown),
         };
         if matches!(response, Ok(_) | Err(RpcError::Refused { .. })) {
-            self.suspects().remove(&peer.id);
+            lock(&self.suspects).remove(&peer.id);
         } else {
-            self.suspects().insert(peer.id);
+            lock(&self.suspects).insert(peer.id);
         }
         match response {
             Ok(body) => {
@@ -166,12 +167,12 @@ impl PushForwarder {
         if self.context.metadata.links.is_isolated(peer.id) {
             return false;
         }
-        if !self.suspects().contains(&peer.id) {
+        if !lock(&self.suspects).contains(&peer.id) {
             return true;
         }
         let is_responsive = self.probe(peer, workflow, PROBE_TIMEOUT).await;
         if is_responsive {
-            self.suspects().remove(&peer.id);
+            lock(&self.suspects).remove(&peer.id);
         }
         is_responsive
     }
@@ -189,7 +190,7 @@ impl PushForwarder {
     async fn wait_until_replaced(&self, workflow: &str, owner: &PeerNode) {
         loop {
             sleep(LEASE_CHECK_INTERVAL + self.context.metadata.strain().allowance()).await;
-            self.suspects().insert(owner.id);
+            lock(&self.suspects).insert(owner.id);
             let lease = self.context.lease(workflow).await;
             if lease.is_some_and(|lease| lease.node != owner.id)
                 && !self.probe(owner, workflow, REPLACED_PROBE_TIMEOUT).await
@@ -197,10 +198,6 @@ impl PushForwarder {
                 return;
             }
         }
-    }
-
-    fn suspects(&self) -> MutexGuard<'_, HashSet<u64>> {
-        self.suspects.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hermod_api::platform::{BufferGroupStatus, PlatformError, PlatformErrorKind};
+use hermod_api::platform::{BufferGroupStatus, PlatformError};
 use hermod_model::operations::UnreplicatedData;
 use hermod_storage::{RaftStore, StoreError};
 use tokio::time::{Instant, sleep, timeout};
@@ -13,7 +13,8 @@ use super::{
     unreplicated,
 };
 use crate::{
-    base::error::from_registry_error, cluster_buffer::placement, context::PlatformContext,
+    base::error::{conflict, from_registry_error},
+    context::PlatformContext,
     documents::compatibility::UNREPLICATED_DATA,
 };
 
@@ -157,8 +158,7 @@ async fn contents_if_running(
         } else if context.compatibility.all_support(UNREPLICATED_DATA) {
             return Err(conflict(
                 "the node is running, but has not said what only it has. Try again, or accept a \
-                 loss with `--force`"
-                    .to_owned(),
+                 loss with `--force`",
             ));
         } else {
             return Ok(Some(unreplicated::reported(context, node).await));
@@ -176,24 +176,11 @@ fn loss_refusal(held: &[UnreplicatedData]) -> PlatformError {
     ))
 }
 
-fn conflict(message: String) -> PlatformError {
-    PlatformError::new(PlatformErrorKind::Conflict, message)
-}
-
 /// Returns a workflow that a node runs, and that acknowledges messages once its file buffer has them.
 async fn acknowledging_workflow(context: &PlatformContext, node: u64) -> Option<String> {
-    let now_ms = context.store().now_ms();
     for workflow in context.paths.durable_workflows() {
-        let is_owner = context
-            .lease(&workflow)
-            .await
-            .is_some_and(|lease| lease.node == node && lease.live_owner(now_ms).is_some());
-        if is_owner
-            && !matches!(
-                placement::is_placed(context.registry(), &workflow).await,
-                Ok(true)
-            )
-        {
+        let is_owner = context.owner_node(&workflow).await == Some(node);
+        if is_owner && !context.is_placed(&workflow).await {
             return Some(workflow);
         }
     }

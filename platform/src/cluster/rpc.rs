@@ -16,7 +16,10 @@ use hermod_storage::channel::{RpcError, RpcTopic};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::peers::{self, PeerNode, REQUEST_TIMEOUT};
-use crate::context::{PlatformContext, history_store::NodeHistoryRequest};
+use crate::{
+    base::error::{invalid, unavailable},
+    context::{PlatformContext, history_store::NodeHistoryRequest},
+};
 
 /// A request about a node's local data.
 #[derive(Clone, Debug, Serialize)]
@@ -208,8 +211,7 @@ pub(crate) async fn call_peer_directly<T: DeserializeOwned>(
     peer: &PeerNode,
     request: impl Into<NodeRequest>,
 ) -> Result<T, PlatformError> {
-    let body = serde_json::to_vec(&request.into())
-        .map_err(|error| PlatformError::new(PlatformErrorKind::Invalid, error.to_string()))?;
+    let body = serde_json::to_vec(&request.into()).map_err(invalid)?;
     let call = peers::call(context, peer, RpcTopic::Question, body.into());
     let channel = &context.metadata.channel;
     let response = channel.call(&peer.address, call, REQUEST_TIMEOUT).await;
@@ -229,7 +231,7 @@ pub(crate) async fn call_peer_directly<T: DeserializeOwned>(
 
 fn invalid_response(peer: &PeerNode, error: &serde_json::Error) -> PlatformError {
     let message = format!("invalid response from node `{}`: {error}", peer.name);
-    PlatformError::new(PlatformErrorKind::Unavailable, message)
+    unavailable(message)
 }
 
 /// Adds one node's change counts to the total.

@@ -12,7 +12,7 @@ use crate::{
         node_id::hex,
         worker_record::{SLOW_SYNC, millis},
     },
-    cluster_buffer::{group_of, placement},
+    cluster_buffer::group_of,
     context::PlatformContext,
 };
 
@@ -148,10 +148,7 @@ async fn limit_by_orphaned_backlogs(status: &mut ClusterStatus, context: &Platfo
         .await
         .unwrap_or_default()
     {
-        if matches!(
-            placement::is_placed(context.registry(), &backlog.workflow).await,
-            Ok(true)
-        ) {
+        if context.is_placed(&backlog.workflow).await {
             let reason = format!(
                 "an orphaned backlog of `{}` is only on `{}`",
                 backlog.workflow, backlog.node_name
@@ -170,10 +167,7 @@ pub(crate) async fn is_unreplicated(
     if !context.metadata.has_peers() {
         return false;
     }
-    if !matches!(
-        placement::is_placed(context.registry(), workflow).await,
-        Ok(true)
-    ) {
+    if !context.is_placed(workflow).await {
         return context.paths.is_durable(workflow) && context.lease(workflow).await.is_some();
     }
 

@@ -63,8 +63,7 @@ impl StreamProxy {
         request: SsePollRequest,
     ) -> Option<SsePollResponse> {
         let workflow = self.paths.workflow(endpoint)?;
-        let lease = self.context.lease(&workflow).await?;
-        let owner = lease.live_owner(self.context.store().now_ms())?.node;
+        let owner = self.context.owner_node(&workflow).await?;
         if owner == self.context.owner.node {
             return poll_local(&self.context.engine, &request).await;
         }

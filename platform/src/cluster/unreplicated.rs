@@ -7,9 +7,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::join_all;
 use hermod_model::{document::WorkflowRef, operations::UnreplicatedData};
-use hermod_storage::{
-    ObjectKey, ObjectKind, ReadConsistency, StoreError, StoreObject, registry::RegistryEntity,
-};
+use hermod_storage::{ObjectKey, ObjectKind, StoreError, StoreObject, registry::RegistryEntity};
 use tokio::time::timeout;
 
 use super::{
@@ -117,7 +115,7 @@ pub(super) async fn reported(context: &PlatformContext, node: u64) -> Vec<Unrepl
 
 async fn last_report(context: &PlatformContext, node: u64) -> Vec<UnreplicatedData> {
     let key = ObjectKey::new(ObjectKind::Backlog, hex(node));
-    let Ok(Some(report)) = context.store().get(&key, ReadConsistency::Local).await else {
+    let Ok(Some(report)) = context.local_object(&key).await else {
         return Vec::new();
     };
     let disk: ReportedDisk = serde_json::from_slice(&report.document).unwrap_or_default();
@@ -145,5 +143,5 @@ async fn stored_workflow(
     id: &str,
 ) -> Result<Option<StoreObject>, StoreError> {
     let key = ObjectKey::new(ObjectKind::Workflow, id);
-    context.store().get(&key, ReadConsistency::Local).await
+    context.local_object(&key).await
 }

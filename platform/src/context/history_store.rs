@@ -2,10 +2,10 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Mutex, PoisonError},
+    sync::Mutex,
 };
 
-use hermod_api::platform::{PlatformError, PlatformErrorKind};
+use hermod_api::platform::PlatformError;
 use hermod_engine::Workflow;
 use hermod_history::{
     HistoryScope, HistoryStore, HistoryStoreError, MetricResolution, MetricsTimeSeries,
@@ -14,6 +14,8 @@ use hermod_history::{
 use hermod_host::{admin::dead_letters::to_json, data_dir::reserve::is_disk_full};
 use serde::{Deserialize, Serialize};
 use tokio::sync::OnceCell;
+
+use crate::base::{error::unavailable, mutex::lock};
 
 /// Name of the database file in the data directory.
 const FILE: &str = "history.db";
@@ -58,20 +60,12 @@ impl NodeHistoryService {
 
     /// Records that a workflow has started on this node.
     pub(crate) fn record_start(&self, start: WorkflowStartRecord, workflow: &Workflow) {
-        let mut pending_starts = self
-            .pending_starts
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        pending_starts.push((start, workflow.clone()));
+        lock(&self.pending_starts).push((start, workflow.clone()));
     }
 
     /// Takes the workflows started since the last call.
     pub(crate) fn take_started(&self) -> Vec<(WorkflowStartRecord, Workflow)> {
-        let mut pending_starts = self
-            .pending_starts
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        std::mem::take(&mut *pending_starts)
+        std::mem::take(&mut *lock(&self.pending_starts))
     }
 
     /// Opens the database, unless it is already open.
@@ -91,9 +85,6 @@ impl NodeHistoryService {
         &self,
         request: NodeHistoryRequest,
     ) -> Result<serde_json::Value, PlatformError> {
-        let unavailable = |error: HistoryStoreError| {
-            PlatformError::new(PlatformErrorKind::Unavailable, error.to_string())
-        };
         match request {
             NodeHistoryRequest::Course {
                 scope,

@@ -275,20 +275,12 @@ fn minimal_bundle(section: &str, document: &Value, members: &[Value]) -> Value {
         .id_value()
         .cloned()
         .unwrap_or_else(|| "one".into());
-    let stub = if section == "sources" {
-        json!({"id": "other", "type": "stdout", "config": {}})
+    let (source, source_id, sink, sink_id) = if section == "sources" {
+        let stub = json!({"id": "other", "type": "stdout", "config": {}});
+        (document.clone(), id, stub, json!("other"))
     } else {
-        json!({"id": "other", "type": "generator", "config": {"count": 1}})
-    };
-    let (source, sink) = if section == "sources" {
-        (document.clone(), stub)
-    } else {
-        (stub, document.clone())
-    };
-    let (source_id, sink_id) = if section == "sources" {
-        (id, json!("other"))
-    } else {
-        (json!("other"), id)
+        let stub = json!({"id": "other", "type": "generator", "config": {"count": 1}});
+        (stub, json!("other"), document.clone(), id)
     };
     let mut sinks = vec![sink];
     sinks.extend_from_slice(members);
@@ -322,13 +314,8 @@ pub(crate) fn configure(
         ConnectorDirection::Source => "sources",
         ConnectorDirection::Sink => "sinks",
     };
-    let validated = check(&minimal_bundle(section, document, members)).map_err(|problems| {
-        let lines: Vec<_> = problems
-            .iter()
-            .map(|problem| format!("{}: {}", problem.pointer, problem.message))
-            .collect();
-        lines.join("; ")
-    })?;
+    let validated = check(&minimal_bundle(section, document, members))
+        .map_err(|problems| describe_errors(&problems))?;
     let plan = validated.plan;
     Ok(match direction {
         ConnectorDirection::Source => ProbeTarget::Source(plan.source.opener),
@@ -433,6 +420,16 @@ pub(crate) fn replace_secrets(value: &mut Value) {
         Value::Array(items) => items.iter_mut().for_each(replace_secrets),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
+}
+
+/// Lists the errors among `problems` on one line.
+pub(crate) fn describe_errors(problems: &[DocumentDiagnostic]) -> String {
+    let lines: Vec<_> = problems
+        .iter()
+        .filter(|problem| !problem.warning)
+        .map(|problem| format!("{}: {}", problem.pointer, problem.message))
+        .collect();
+    lines.join("; ")
 }
 
 pub(crate) fn to_diagnostic(problem: &ConfigProblem, warning: bool) -> DocumentDiagnostic {

@@ -15,12 +15,14 @@ mod recorded;
 
 use std::{
     collections::HashMap,
-    sync::{Mutex, MutexGuard, PoisonError, RwLock},
+    sync::{Mutex, PoisonError, RwLock},
     time::Duration,
 };
 
 use hermod_sdk::internal::Release;
 use tokio::time::{Instant, sleep};
+
+use crate::base::mutex::lock;
 
 pub(crate) use checks::required_level;
 
@@ -134,10 +136,6 @@ pub(crate) struct ClusterCompatibility {
     unreported: Mutex<HashMap<String, Instant>>,
     /// The outdated members that were last logged.
     logged: Mutex<Vec<OutdatedMember>>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl ClusterCompatibility {

@@ -12,12 +12,12 @@ use hermod_host::{
 };
 use hermod_storage::{
     EncryptionError, MetadataState, ObjectKey, ObjectKind, RaftRepairError, RaftStore, SqliteStore,
-    Store as _, StoreArchive, StoreError, StoreKey, StoreObject,
+    Store as _, StoreArchive, StoreKey, StoreObject,
 };
 use serde_json::json;
 
 use super::{STORE_FILE, key, redacted_conn, server, sqlite, store_error};
-use crate::base::{buffer_records, identity};
+use crate::base::{buffer_records, error::store_failure, identity};
 
 /// Creates the configured store from an archive, and records its location in the data directory.
 /// The target must be empty.
@@ -48,18 +48,17 @@ pub async fn create_store(
         );
         return Err(CommandError::new(ErrorCode::Configuration, reason).with_hint(hint));
     }
-    let to_store_error = |error: StoreError| CommandError::new(ErrorCode::Store, error);
     match server::ServerKind::of(&config.db_type) {
         Some(server_kind) => {
             let created = server_kind
                 .import(&config.db_conn, &archive.state, None)
                 .await;
-            created.map_err(to_store_error)?;
+            created.map_err(store_failure)?;
         }
         None if config.db_type == StoreKind::Sqlite => {
             let options = sqlite::options(config, directory)?;
             let created = SqliteStore::found(options, &archive.state, None).await;
-            created.map_err(to_store_error)?;
+            created.map_err(store_failure)?;
         }
         None => {
             let location = store_dir(directory);
@@ -137,36 +136,34 @@ pub async fn rekey_store(
 ) -> Result<(usize, usize), CommandError> {
     let directory = directory.path();
     let old_key = store_key(config)?;
-    let rekey_failed = |error: EncryptionError| CommandError::new(ErrorCode::Store, error);
-    let store_failed = |error: StoreError| CommandError::new(ErrorCode::Store, error);
     let mut counts = (0, 0);
     let mut edit = |state: MetadataState| {
         let mut archive = StoreArchive::new("", state);
         counts = rekey(&mut archive, &old_key, new_key)?;
-        Ok(archive.state)
+        Ok::<_, EncryptionError>(archive.state)
     };
     if let Some(server_kind) = server::ServerKind::of(&config.db_type) {
         let store = server_kind
             .open(&config.db_conn, false)
             .await
             .map_err(store_error)?;
-        let state = store.copy().await.map_err(store_failed)?;
+        let state = store.copy().await.map_err(store_failure)?;
         store.close().await;
         let revision = Some(state.revision());
-        let state = edit(state).map_err(rekey_failed)?;
+        let state = edit(state).map_err(store_failure)?;
         let created = server_kind.import(&config.db_conn, &state, revision).await;
-        created.map_err(store_failed)?;
+        created.map_err(store_failure)?;
     } else if config.db_type == StoreKind::Sqlite {
         let options = sqlite::options(config, directory)?;
         let store = SqliteStore::open(options.clone())
             .await
             .map_err(store_error)?;
-        let state = store.copy().await.map_err(store_failed)?;
+        let state = store.copy().await.map_err(store_failure)?;
         store.close().await;
         let revision = Some(state.revision());
-        let state = edit(state).map_err(rekey_failed)?;
+        let state = edit(state).map_err(store_failure)?;
         let created = SqliteStore::found(options, &state, revision).await;
-        created.map_err(store_failed)?;
+        created.map_err(store_failure)?;
     } else {
         let store = store_dir(directory);
         let created = shell::unused_path(&store, "new-key");
@@ -202,8 +199,7 @@ pub struct PendingStoreKey {
 
 impl PendingStoreKey {
     pub fn generate(directory: &Path) -> Result<Self, CommandError> {
-        let key =
-            StoreKey::generate().map_err(|error| CommandError::new(ErrorCode::Store, error))?;
+        let key = StoreKey::generate().map_err(store_failure)?;
         let destination = directory.join(key::FILE);
         let path = shell::unused_path(&destination, "new");
         key.save(&path).map_err(store_error)?;

@@ -9,9 +9,7 @@ use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
 use hermod_api::{
     ErrorCode,
-    platform::{
-        DatabaseChange, DatabaseEffect, PlatformError, PlatformErrorKind, StoreConnectionSettings,
-    },
+    platform::{DatabaseChange, DatabaseEffect, PlatformError, StoreConnectionSettings},
 };
 use hermod_host::config::{StoreKind, StoreType};
 use hermod_host::{
@@ -27,7 +25,12 @@ use tokio::{sync::Mutex, time::timeout};
 
 use super::{NodeMetadata, create_store, format_chain, redacted_conn, server, sqlite, store_error};
 use crate::base::{
-    buffer_records, cluster_runtime::ClusterRuntime, identity, node_id::parse_hex, worker_record,
+    buffer_records,
+    cluster_runtime::ClusterRuntime,
+    error::{conflict, invalid, store_failure, unavailable},
+    identity,
+    node_id::parse_hex,
+    worker_record,
 };
 
 /// Timeout of the connection test.
@@ -49,10 +52,6 @@ pub(crate) struct DatabaseSettings {
 struct ExistingStore {
     id: String,
     revision: u64,
-}
-
-fn invalid(message: impl Into<String>) -> PlatformError {
-    PlatformError::new(PlatformErrorKind::Invalid, message)
 }
 
 fn with_store(config: &NodeConfig, (db_type, db_conn): (String, String)) -> NodeConfig {
@@ -141,7 +140,7 @@ impl DatabaseSettings {
         };
         written.map_err(|error| {
             let message = format!("cannot write `{}`: {error}", database::FILE);
-            PlatformError::new(PlatformErrorKind::Unavailable, message)
+            unavailable(message)
         })?;
         Ok(self.describe(&target, effect))
     }
@@ -206,13 +205,10 @@ impl DatabaseSettings {
                 return Ok(DatabaseEffect::Reconnect);
             }
             let message = "this database already holds another Hermod store, or an outdated copy of this one; choose an empty database";
-            return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
+            return Err(conflict(message));
         }
         if is_shared(metadata, &self.config.data_dir).await? {
-            return Err(PlatformError::new(
-                PlatformErrorKind::Conflict,
-                SHARED_STORE_ERROR,
-            ));
+            return Err(conflict(SHARED_STORE_ERROR));
         }
         ensure_no_cluster_buffer(metadata).await?;
         if create {
@@ -255,7 +251,7 @@ async fn inspect(
         Some(server_kind) => match server_kind.open(&target.db_conn, create).await {
             Ok(store) => (store.id().to_owned(), store),
             Err(SqlOpenError::Missing) => return Ok(None),
-            Err(error) => return Err(invalid(error.to_string())),
+            Err(error) => return Err(invalid(error)),
         },
         None if target.db_type == StoreKind::Sqlite => {
             let options = sqlite_options(target, create).map_err(failed)?;
@@ -293,11 +289,10 @@ async fn ensure_no_cluster_buffer(metadata: &NodeMetadata) -> Result<(), Platfor
         return Ok(());
     };
     let state = raft.copy_local().await;
-    let state = state
-        .map_err(|error| PlatformError::new(PlatformErrorKind::Unavailable, error.to_string()))?;
+    let state = state.map_err(unavailable)?;
     buffer_records::database_blocker(&state).map_or(Ok(()), |reason| {
         let message = format!("{reason}; {}", buffer_records::LEAVE_HINT);
-        Err(PlatformError::new(PlatformErrorKind::Conflict, message))
+        Err(conflict(message))
     })
 }
 
@@ -307,8 +302,7 @@ async fn is_shared(metadata: &NodeMetadata, directory: &Path) -> Result<bool, Pl
         return Ok(raft.status().members.len() > 1);
     }
     let workers = metadata.registry.workers().await;
-    let workers = workers
-        .map_err(|error| PlatformError::new(PlatformErrorKind::Unavailable, error.to_string()))?;
+    let workers = workers.map_err(unavailable)?;
     let now_ms = metadata.store.now_ms();
     let mut nodes: BTreeSet<u64> = workers
         .iter()
@@ -392,7 +386,7 @@ async fn export(
     let ensure_not_shared = async || match is_shared(source, path).await {
         Ok(false) => Ok(()),
         Ok(true) => Err(CommandError::new(ErrorCode::Store, SHARED_STORE_ERROR)),
-        Err(error) => Err(CommandError::new(ErrorCode::Store, error)),
+        Err(error) => Err(store_failure(error)),
     };
     // Check before, because a group with other members might never become ready, and after, because
     // only then is its membership certain.

@@ -1,6 +1,6 @@
 //! Backlogs on the nodes' disks, as last reported by each node.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use hermod_api::platform::{PlatformError, PlatformErrorKind, StreamBacklog};
 use hermod_storage::{AuditEntryDraft, ObjectKind, ObjectPrecondition, StoreTransaction};
@@ -8,7 +8,10 @@ use serde_json::json;
 
 use super::{handover, remote_buffers, worker::lost_marker_key};
 use crate::{
-    base::{error::from_registry_error, node_id::hex},
+    base::{
+        error::{conflict, from_registry_error},
+        node_id::hex,
+    },
     cluster::disk_reports::ReportedDisk,
     context::PlatformContext,
 };
@@ -28,7 +31,6 @@ pub(crate) async fn all(context: &PlatformContext) -> Result<Vec<StreamBacklog>,
         .into_iter()
         .map(|object| object.key.id)
         .collect();
-    let now_ms = context.store().now_ms();
     let mut backlogs: Vec<StreamBacklog> = Vec::new();
     for object in disks {
         let Ok(disk) = serde_json::from_slice::<ReportedDisk>(&object.document) else {
@@ -38,9 +40,8 @@ pub(crate) async fn all(context: &PlatformContext) -> Result<Vec<StreamBacklog>,
             if stream.is_discarded(context).await {
                 continue;
             }
-            let lease = context.lease(&stream.workflow).await;
-            let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
-            let is_owner = owner.is_some_and(|owner| hex(owner.node) == *object.key.id);
+            let owner = context.owner_node(&stream.workflow).await;
+            let is_owner = owner.is_some_and(|node| hex(node) == *object.key.id);
             let key = lost_marker_key(&stream.workflow, &stream.stream);
             backlogs.push(StreamBacklog {
                 node: disk.name.clone(),
@@ -56,9 +57,8 @@ pub(crate) async fn all(context: &PlatformContext) -> Result<Vec<StreamBacklog>,
     // A node that crashed may have accepted messages after its last report.
     let awaited = handover::all_awaited(context).await;
     for record in awaited.map_err(|error| from_registry_error(&error))? {
-        let lease = context.lease(&record.workflow).await;
-        let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
-        if owner.is_none_or(|owner| hex(owner.node) != record.node)
+        let owner = context.owner_node(&record.workflow).await;
+        if owner.is_none_or(|node| hex(node) != record.node)
             && backlogs
                 .iter()
                 .all(|backlog| backlog.stream != record.stream)
@@ -77,6 +77,29 @@ pub(crate) async fn all(context: &PlatformContext) -> Result<Vec<StreamBacklog>,
     let remote = remote_buffers::orphaned(context).await;
     backlogs.extend(remote.map_err(|error| from_registry_error(&error))?);
     Ok(backlogs)
+}
+
+/// Counts the messages of active workflows that wait in stranded backlogs, by workflow and node
+/// name. Leaves out those that were declared lost.
+pub(crate) async fn stranded_messages(
+    context: &PlatformContext,
+) -> Result<BTreeMap<String, BTreeMap<String, u64>>, PlatformError> {
+    let mut stranded: BTreeMap<_, BTreeMap<_, u64>> = BTreeMap::new();
+    for backlog in all(context).await? {
+        let messages = backlog.messages.unwrap_or(0);
+        if !backlog.stranded || backlog.barred || messages == 0 {
+            continue;
+        }
+        // A stopped workflow keeps its backlog for its next start.
+        let workflow = context
+            .registry()
+            .find(ObjectKind::Workflow, &backlog.workflow);
+        if matches!(workflow.await, Ok(Some(workflow)) if workflow.is("active")) {
+            let counts = stranded.entry(backlog.workflow).or_default();
+            *counts.entry(backlog.node).or_default() += messages;
+        }
+    }
+    Ok(stranded)
 }
 
 /// Declares an orphaned backlog lost, so that nothing waits for it anymore.
@@ -99,7 +122,7 @@ pub(crate) async fn declare_lost(
             "the stream is not lost: it is in use on node `{}`",
             backlog.node
         );
-        return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
+        return Err(conflict(message));
     }
     let key = lost_marker_key(workflow, stream);
     let document = json!({

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
 use hermod_storage::{
-    ObjectKey, ObjectKind, ReadConsistency, StoreObject,
+    ObjectKey, ObjectKind, StoreObject,
     internal::{leases_of, workflow_leases},
     registry::workflow_id_from_lease,
 };
@@ -30,13 +30,10 @@ pub(crate) enum WorkflowOwner {
 
 /// Returns the holder of a workflow's lease.
 pub(crate) async fn owner(context: &PlatformContext, workflow: &str) -> WorkflowOwner {
-    let lease = context.lease(workflow).await;
-    let now_ms = context.store().now_ms();
-    let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
-    match owner {
+    match context.owner_node(workflow).await {
         None => WorkflowOwner::Unowned,
-        Some(owner) if owner.node == context.owner.node => WorkflowOwner::Local,
-        Some(owner) => match peers::find(context, owner.node).await {
+        Some(node) if node == context.owner.node => WorkflowOwner::Local,
+        Some(node) => match peers::find(context, node).await {
             Some(peer) => WorkflowOwner::Peer(peer),
             None => WorkflowOwner::Unknown,
         },
@@ -69,10 +66,7 @@ async fn objects(
     };
     let mut found = Vec::new();
     for id in ids {
-        let object = context
-            .store()
-            .get(&ObjectKey::new(kind, *id), ReadConsistency::Local)
-            .await;
+        let object = context.local_object(&ObjectKey::new(kind, *id)).await;
         found.extend(object.ok().flatten());
     }
     found

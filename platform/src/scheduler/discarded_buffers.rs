@@ -8,7 +8,7 @@ use std::time::Duration;
 use hermod_api::platform::ConnectorDirection;
 use hermod_sdk::{ConnectorError, RemoteLogName};
 use hermod_storage::{
-    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreError, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, StoreError, StoreTransaction,
     registry::RegistryError,
 };
 use serde::{Deserialize, Serialize};
@@ -81,10 +81,7 @@ pub(super) fn cancel(workflow: &str) -> StoreTransaction {
 
 /// Returns the workflows whose remote buffers are yet to be emptied.
 pub(super) async fn pending(context: &PlatformContext) -> Result<Vec<String>, RegistryError> {
-    let requests = context
-        .registry()
-        .list_by_prefix(ObjectKind::Setting, PREFIX, ReadConsistency::Local)
-        .await?;
+    let requests = context.local_settings(PREFIX).await?;
     Ok(requests
         .iter()
         .filter_map(|request| request.key.id.strip_prefix(PREFIX).map(str::to_owned))
@@ -103,11 +100,7 @@ async fn try_purge(
     workflow: &str,
     epoch: u64,
 ) -> Result<(), PurgeError> {
-    let Some(object) = context
-        .store()
-        .get(&key(workflow), ReadConsistency::Local)
-        .await?
-    else {
+    let Some(object) = context.local_object(&key(workflow)).await? else {
         return Ok(());
     };
 

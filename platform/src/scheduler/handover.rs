@@ -115,7 +115,7 @@ async fn awaited(
         let mut workers = workers.iter().map(|(_, worker)| worker);
         let worker = workers.find(|worker| worker.node.as_deref() == Some(&*record.node));
         let lost_marker = lost_marker_key(&record.workflow, &record.stream);
-        let lost_marker = context.store().get(&lost_marker, ReadConsistency::Local);
+        let lost_marker = context.local_object(&lost_marker);
         if lost_marker.await?.is_none() && worker.is_some_and(|worker| is_member(context, worker)) {
             awaited.push(record);
         }
@@ -281,8 +281,7 @@ async fn next_holder(
     if let Some(next) = later.min_by_key(epoch_of) {
         return parse_hex(&next.node);
     }
-    let lease = context.lease(&record.workflow).await?;
-    Some(lease.live_owner(context.store().now_ms())?.node)
+    context.owner_node(&record.workflow).await
 }
 
 /// At level `delivered`, the next owner gets the backlog from the source again.

@@ -1,20 +1,16 @@
 //! Decides whether a push request should wait for its workflow's next owner.
 
-use std::{
-    collections::HashMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Mutex, time::Duration};
 
 use hermod_sdk::PushProtocol;
 use hermod_storage::{
-    ObjectKey, ObjectKind, ReadConsistency,
+    ObjectKey, ObjectKind,
     registry::{self, RegistryEntity, RegistryError},
 };
 use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::{context::PlatformContext, documents::paths::WorkflowEndpoint};
+use crate::{base::mutex::lock, context::PlatformContext, documents::paths::WorkflowEndpoint};
 
 /// Time for the next owner to start a workflow after the lease has expired.
 const START_TIME: Duration = Duration::from_secs(10);
@@ -85,18 +81,15 @@ impl OwnerOutlook {
 
 /// Returns whether a workflow runs on a node that this one has no route to.
 async fn has_isolated_owner(context: &PlatformContext, workflow: &str) -> bool {
-    let lease = context.lease(workflow).await;
-    lease
-        .as_ref()
-        .and_then(|lease| lease.live_owner(context.store().now_ms()))
-        .is_some_and(|owner| context.metadata.links.is_isolated(owner.node))
+    let owner = context.owner_node(workflow).await;
+    owner.is_some_and(|node| context.metadata.links.is_isolated(node))
 }
 
 /// Returns whether an active workflow is on its way to running, rather than stopping for good,
 /// failed or blocked.
 async fn is_starting(context: &PlatformContext, id: &str) -> Result<bool, RegistryError> {
     let key = ObjectKey::new(ObjectKind::Workflow, id);
-    let Some(workflow) = context.store().get(&key, ReadConsistency::Local).await? else {
+    let Some(workflow) = context.local_object(&key).await? else {
         return Ok(false);
     };
     let entity = RegistryEntity::read(&workflow)?;
@@ -118,8 +111,4 @@ async fn is_starting(context: &PlatformContext, id: &str) -> Result<bool, Regist
             .is_none_or(|since_ms| context.store().now_ms() < since_ms + PROBING_TIME_MAX_MS),
         _ => true,
     })
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,10 +1,14 @@
 //! Builds the plan of a stored workflow, for work that happens outside its run.
 
-use hermod_api::platform::{PlatformError, PlatformErrorKind};
+use hermod_api::platform::PlatformError;
 use hermod_engine::WorkflowPlan;
 use hermod_model::document::BundleRef;
 
-use crate::{base::error::from_registry_error, context::PlatformContext, documents::catalog};
+use crate::{
+    base::error::{conflict, from_registry_error},
+    context::PlatformContext,
+    documents::catalog,
+};
 
 pub(crate) async fn stored_plan(
     context: &PlatformContext,
@@ -17,7 +21,7 @@ pub(crate) async fn stored_plan(
         .map_err(|error| from_registry_error(&error))?;
     build_plan(context, bundle).ok_or_else(|| {
         let message = "the workflow is not valid; validate it to see why";
-        PlatformError::new(PlatformErrorKind::Conflict, message)
+        conflict(message)
     })
 }
 

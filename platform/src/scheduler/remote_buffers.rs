@@ -6,8 +6,8 @@ use std::time::Duration;
 use hermod_api::platform::StreamBacklog;
 use hermod_engine::{RemoteBufferRecord, StartError, Workflow};
 use hermod_storage::{
-    ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, ReadConsistency, StoreOperation,
-    StoreTransaction, registry::RegistryError,
+    ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, StoreOperation, StoreTransaction,
+    registry::RegistryError,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -39,10 +39,7 @@ async fn read(
     context: &PlatformContext,
     workflow: &str,
 ) -> Result<Option<StoredRemoteBuffer>, RegistryError> {
-    let object = context
-        .store()
-        .get(&key(workflow), ReadConsistency::Local)
-        .await?;
+    let object = context.local_object(&key(workflow)).await?;
     Ok(object.and_then(|object| serde_json::from_slice(&object.document).ok()))
 }
 
@@ -52,11 +49,7 @@ async fn is_declared_lost(
     stream: &str,
 ) -> Result<bool, RegistryError> {
     let key = lost_marker_key(workflow, stream);
-    Ok(context
-        .store()
-        .get(&key, ReadConsistency::Local)
-        .await?
-        .is_some())
+    Ok(context.local_object(&key).await?.is_some())
 }
 
 /// Replaces a workflow's record under its lease (I5).
@@ -184,10 +177,7 @@ pub(super) async fn prepare_deletion(
 pub(super) async fn orphaned(
     context: &PlatformContext,
 ) -> Result<Vec<StreamBacklog>, RegistryError> {
-    let objects =
-        context
-            .registry()
-            .list_by_prefix(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
+    let objects = context.local_settings(PREFIX);
     let mut backlogs = Vec::new();
     for object in objects.await? {
         let stored = serde_json::from_slice::<StoredRemoteBuffer>(&object.document).ok();

@@ -8,9 +8,7 @@ use hermod_engine::{SourcePlan, WorkflowPlan};
 use hermod_host::node::pull_sources::pull_sources;
 use hermod_model::document::{BundleRef, ConnectorRef, WorkflowRef};
 use hermod_sdk::{SourceContext, SourceFactory, SourceOpener, Text};
-use hermod_storage::{
-    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreObject, StoreTransaction,
-};
+use hermod_storage::{ObjectKey, ObjectKind, ObjectPrecondition, StoreObject, StoreTransaction};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -103,10 +101,7 @@ async fn record_one(
     context: &PlatformContext,
     resource: &SourceResourceRecord,
 ) -> Result<(), String> {
-    let existing = context
-        .store()
-        .get(&resource.key(), ReadConsistency::Local)
-        .await;
+    let existing = context.local_object(&resource.key()).await;
     let is_recorded = |object: StoreObject| {
         serde_json::from_slice(&object.document).ok() == Some(resource.clone())
     };
@@ -141,10 +136,7 @@ pub(crate) async fn run_cleanup(context: &PlatformContext, stop: CancellationTok
             () = sleep(CLEANUP_INTERVAL) => {}
             () = stop.cancelled() => return,
         }
-        let records = context
-            .registry()
-            .list_by_prefix(ObjectKind::Setting, PREFIX, ReadConsistency::Local)
-            .await;
+        let records = context.local_settings(PREFIX).await;
         let records = records.unwrap_or_default();
         for object in &records {
             let is_backing_off = |(until, _): &(Instant, Duration)| *until > Instant::now();

@@ -20,10 +20,7 @@ use crate::{
         worker_record::{is_live, shard},
     },
     cluster::checkpoint::has_saved_state,
-    cluster_buffer::{
-        group_of,
-        placement::{self, RequestedBuffer},
-    },
+    cluster_buffer::{group_of, placement::RequestedBuffer},
     context::PlatformContext,
 };
 
@@ -420,9 +417,7 @@ async fn uses_cluster_buffer(
     let is_chosen = match RequestedBuffer::of(document) {
         RequestedBuffer::Cluster => context.metadata.has_raft_store(),
         RequestedBuffer::Other => false,
-        RequestedBuffer::Unspecified => placement::is_placed(context.registry(), &object.key.id)
-            .await
-            .unwrap_or(false),
+        RequestedBuffer::Unspecified => context.is_placed(&object.key.id).await,
     };
     is_chosen && pin(context, object).await == Ok(None)
 }

@@ -31,7 +31,7 @@ use std::{
 };
 
 use futures_util::FutureExt;
-use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
+use hermod_api::platform::WorkflowState;
 use hermod_engine::{
     TaskGroup, WorkflowOutcome, WorkflowRunState,
     internal::{halt_if_superseded, linger_after_failures},
@@ -86,27 +86,7 @@ const DEBOUNCE: Duration = Duration::from_millis(20);
 const COOLDOWN: (u32, Duration) = (4, Duration::from_secs(1));
 
 /// Lets other components query the worker.
-#[derive(Clone)]
-pub(crate) struct WorkerHandle {
-    reporter: Arc<WorkerReporter>,
-}
-
-impl WorkerHandle {
-    /// Returns the statuses of this node's workflows.
-    pub(crate) fn statuses(&self) -> Vec<ExtendedWorkflowStatus> {
-        self.reporter.statuses()
-    }
-
-    /// Returns the status of one workflow, including step and edge counters.
-    pub(crate) fn status(&self, workflow: &str) -> Option<ExtendedWorkflowStatus> {
-        self.reporter.status(workflow)
-    }
-
-    /// Returns an ongoing event for each workflow that cannot run on this node.
-    pub(crate) fn failures(&self, now_ms: u64) -> Vec<hermod_history::HistoryEvent> {
-        self.reporter.failures(now_ms)
-    }
-}
+pub(crate) type WorkerHandle = Arc<WorkerReporter>;
 
 /// The worker of this process.
 pub(crate) struct WorkflowWorker {
@@ -166,9 +146,7 @@ impl WorkflowWorker {
     }
 
     pub(crate) fn handle(&self) -> WorkerHandle {
-        WorkerHandle {
-            reporter: self.reporter.clone(),
-        }
+        self.reporter.clone()
     }
 
     /// Runs until `stop` is cancelled, then drains all workflows and releases their leases.

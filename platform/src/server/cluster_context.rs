@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeSet,
     path::PathBuf,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
@@ -21,6 +21,7 @@ use hermod_storage::{
 };
 
 use crate::{
+    base::mutex::lock,
     cluster::{
         peers, push::PushForwarder, remote_metrics::RemoteMetrics, subscriptions::StreamProxy,
     },
@@ -109,10 +110,7 @@ impl ClusterContext for PlatformClusterContext {
         let mut health = self.context.store().health();
         let metadata = &self.context.metadata;
         if metadata.raft.is_some() && metadata.has_peers() {
-            let mut last = self
-                .last_writable
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
+            let mut last = lock(&self.last_writable);
             if health.writable {
                 *last = Some(Instant::now());
             }

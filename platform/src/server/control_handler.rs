@@ -41,9 +41,12 @@ use hermod_storage::{
 use serde_json::{Value, json};
 
 use crate::{
-    base::{buffer_records, node_id::hex},
-    cluster::{buffer_groups, removal, status},
-    cluster::{removal::RemovalError, unreplicated},
+    base::{buffer_records, error::store_failure, node_id::hex},
+    cluster::{
+        buffer_groups,
+        removal::{self, RemovalError},
+        status, unreplicated,
+    },
     context::PlatformContext,
     scheduler::{stalled, worker::lost_marker_key},
 };
@@ -169,9 +172,7 @@ impl PlatformControlHandler {
     /// Allows writes again after an export.
     async fn release_store(&self, audit_log: &LocalAuditLog<'_>) -> Result<Value, CommandError> {
         let store = self.context.store();
-        registry::release(&**store)
-            .await
-            .map_err(|error| CommandError::new(ErrorCode::Store, error))?;
+        registry::release(&**store).await.map_err(store_failure)?;
         audit_log
             .record(AuditKind::StoreRelease, AuditObject::STORE, Value::Null)
             .await?;
@@ -181,7 +182,7 @@ impl PlatformControlHandler {
     /// Issues a new setup link.
     async fn renew_setup(&self) -> Result<Value, CommandError> {
         let offer = hermod_api::offer_setup(self.context.registry(), true).await;
-        match offer.map_err(|error| CommandError::new(ErrorCode::Store, error))? {
+        match offer.map_err(store_failure)? {
             SetupOffer::Made { token } => Ok(json!(SetupLink { token })),
             SetupOffer::Done => Err(CommandError::new(
                 ErrorCode::Configuration,
@@ -207,17 +208,15 @@ impl PlatformControlHandler {
         } else {
             audit_log.record(action, object, details).await?;
         }
-        let (store, store_failed) = (self.context.store(), |error| {
-            CommandError::new(ErrorCode::Store, error)
-        });
+        let store = self.context.store();
         if hold {
-            registry::hold(&**store).await.map_err(store_failed)?;
+            registry::hold(&**store).await.map_err(store_failure)?;
         }
         let (state, is_stale) = match (store.copy().await, &self.context.metadata.raft) {
             (Err(_), Some(raft)) if allow_stale => (raft.copy_local().await, true),
             (state, _) => (state, false),
         };
-        let state = state.map_err(store_failed)?;
+        let state = state.map_err(store_failure)?;
         let replicated = buffer_records::placed_workflows(&state);
         let name = format!("{EXPORT_PREFIX}-{:016x}", rand::random::<u64>());
         let (revision, destination) = (state.revision().0, self.directory.join(&name));
@@ -237,9 +236,7 @@ impl PlatformControlHandler {
     /// Describes the cluster as the API does, and adds the state of this node's Raft log.
     async fn cluster(&self) -> Result<Value, CommandError> {
         let local = self.raft()?.status();
-        let (status, groups) = status::gather(&self.context)
-            .await
-            .map_err(|error| CommandError::new(ErrorCode::Store, error))?;
+        let (status, groups) = status::gather(&self.context).await.map_err(store_failure)?;
 
         let members = status.overview.members.iter().map(|member| {
             let known = local
@@ -268,7 +265,7 @@ impl PlatformControlHandler {
     /// Describes the buffer groups, and names this node.
     async fn buffer_groups(&self) -> Result<Value, CommandError> {
         let groups = buffer_groups::all(&self.context).await;
-        let groups = groups.map_err(|error| CommandError::new(ErrorCode::Store, error))?;
+        let groups = groups.map_err(store_failure)?;
         Ok(json!({"node": self.context.name, "groups": groups}))
     }
 
@@ -288,7 +285,7 @@ impl PlatformControlHandler {
             .await
             .map_err(|error| match error {
                 RemovalError::Unsafe(error) => CommandError::new(ErrorCode::Conflict, error),
-                RemovalError::Store(error) => CommandError::new(ErrorCode::Store, error),
+                RemovalError::Store(error) => store_failure(error),
             })?;
         Ok(json!(WithDocument::new(
             self.cluster().await?,
@@ -299,14 +296,14 @@ impl PlatformControlHandler {
     /// Promotes a member to voter.
     async fn promote(&self, name: &str) -> Result<Value, CommandError> {
         let result = self.raft()?.promote(name).await;
-        result.map_err(|error| CommandError::new(ErrorCode::Store, error))?;
+        result.map_err(store_failure)?;
         self.cluster().await
     }
 
     /// Transfers leadership.
     async fn transfer_leader(&self, to: Option<&str>) -> Result<Value, CommandError> {
         let result = self.raft()?.transfer_leader(to).await;
-        result.map_err(|error| CommandError::new(ErrorCode::Store, error))?;
+        result.map_err(store_failure)?;
         self.cluster().await
     }
 
@@ -345,7 +342,7 @@ impl PlatformControlHandler {
             .registry()
             .record(entry)
             .await
-            .map_err(store_error)?;
+            .map_err(store_failure)?;
         let engine = &self.context.engine;
         let discarded = if backlog.is_orphaned() {
             engine.discard_orphaned(&backlog.scope).await
@@ -393,7 +390,7 @@ impl PlatformControlHandler {
             .get(&key, consistency)
             .await
             .map(|workflow| workflow.is_some())
-            .map_err(|error| CommandError::new(ErrorCode::Store, error))
+            .map_err(store_failure)
     }
 
     /// Finds a backlog that is not the active buffer of a workflow.
@@ -430,9 +427,7 @@ impl PlatformControlHandler {
             .store()
             .get(&key, ReadConsistency::Latest)
             .await;
-        marker
-            .map(|object| object.is_some())
-            .map_err(|error| CommandError::new(ErrorCode::Store, error))
+        marker.map(|object| object.is_some()).map_err(store_failure)
     }
 
     async fn clear_lost_marker(
@@ -444,7 +439,7 @@ impl PlatformControlHandler {
         let mut transaction = StoreTransaction::new().delete(key, ObjectPrecondition::Any);
         transaction.entries.extend(entry);
         let result = self.context.registry().commit(transaction).await;
-        result.map(drop).map_err(store_error)
+        result.map(drop).map_err(store_failure)
     }
 
     fn raft(&self) -> Result<&RaftStore, CommandError> {
@@ -455,8 +450,4 @@ impl PlatformControlHandler {
             )
         })
     }
-}
-
-fn store_error(error: registry::RegistryError) -> CommandError {
-    CommandError::new(ErrorCode::Store, error)
 }

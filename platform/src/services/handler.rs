@@ -20,11 +20,12 @@ use super::{
     waits::WaitRegistry,
 };
 use crate::{
-    cluster::unreplicated,
+    base::error::{not_running, unavailable},
     cluster::{
         buffer_groups, buffer_migration, members,
         peers::{self, PeerNode},
         rpc::{NodeErrorResponse, NodeRequest, NodeRuntimeRequest, call_peer},
+        unreplicated,
     },
     context::PlatformContext,
     scheduler::worker,
@@ -49,9 +50,7 @@ pub(crate) async fn send_source_command(
     workflow: &str,
     command: SourceCommand,
 ) -> Result<(), PlatformError> {
-    let conflict =
-        || PlatformError::new(PlatformErrorKind::Conflict, "the workflow is not running");
-    let running = context.engine.workflow(workflow).ok_or_else(conflict)?;
+    let running = context.engine.workflow(workflow).ok_or_else(not_running)?;
     let result = tokio::time::timeout(SOURCE_COMMAND_TIMEOUT, running.command_source(command));
     let result = result.await.map_err(|_| {
         let message = "the source has not started the command yet; it may still do so once it becomes readable";
@@ -159,9 +158,7 @@ impl NodeRequestHandler {
         }
         if is_selected(&self.context.name) {
             let local = self.handle_request(request.clone()).await?;
-            let local = serde_json::from_value(local).map_err(|error| {
-                PlatformError::new(PlatformErrorKind::Unavailable, error.to_string())
-            })?;
+            let local = serde_json::from_value(local).map_err(unavailable)?;
             responses.push((self.context.name.clone(), local));
             nodes.push(node_response(&self.context.name, true));
         }

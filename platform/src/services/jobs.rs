@@ -11,7 +11,7 @@ mod executor;
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -26,7 +26,10 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    base::error::from_registry_error,
+    base::{
+        error::{conflict, from_registry_error, unavailable},
+        mutex::lock,
+    },
     cluster::{
         peers,
         rpc::{
@@ -98,18 +101,18 @@ impl JobService {
         let nodes = self.nodes(job.which.node.as_deref()).await?;
         let handle = JobHandle::default();
         {
-            let mut active = self.lock();
+            let mut active = lock(&self.active);
             if active.len() >= JOBS_MAX {
                 let message =
                     format!("this node is already running {JOBS_MAX} jobs; wait for one to finish");
-                return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
+                return Err(conflict(message));
             }
             active.insert(job.id.clone(), handle.clone());
         }
         let record = job.record();
         let saved = self.context.registry().add_job(&job.id, &record, entry);
         if let Err(error) = saved.await {
-            self.lock().remove(&job.id);
+            lock(&self.active).remove(&job.id);
             return Err(from_registry_error(&error));
         }
         let (jobs, coordinator) = (
@@ -125,7 +128,7 @@ impl JobService {
         self.context.tasks.spawn("job", async move {
             let id = coordinator.id().to_owned();
             coordinator.run().await;
-            jobs.lock().remove(&id);
+            lock(&jobs.active).remove(&id);
             handle.finished.cancel();
         });
         Ok(())
@@ -160,7 +163,7 @@ impl JobService {
         let peers = peers::all(&self.context).await;
         let Some(peer) = peers.iter().find(|peer| peer.name == node) else {
             let message = format!("node `{node}` is no longer in the cluster");
-            return Err(PlatformError::new(PlatformErrorKind::Unavailable, message));
+            return Err(unavailable(message));
         };
         let slice = Box::new(slice.clone());
         let request = if *options == DeadLetterJobOptions::default() {
@@ -174,7 +177,7 @@ impl JobService {
     }
 
     async fn cancel(&self, job: &str) {
-        let Some(handle) = self.lock().get(job).cloned() else {
+        let Some(handle) = lock(&self.active).get(job).cloned() else {
             return;
         };
         handle.cancel.cancel();
@@ -195,7 +198,7 @@ impl JobService {
                 continue;
             };
             let is_ours = job.node == self.context.name && job.state == JobState::Running;
-            if !is_ours || self.lock().contains_key(&job.id) {
+            if !is_ours || lock(&self.active).contains_key(&job.id) {
                 continue;
             }
             job.state = JobState::Interrupted;
@@ -211,10 +214,6 @@ impl JobService {
                 tracing::warn!(job = job.id, %error, "cannot mark job as interrupted");
             }
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, JobHandle>> {
-        self.active.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

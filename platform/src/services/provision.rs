@@ -31,7 +31,7 @@ use hermod_storage::{
 };
 use serde_json::{Map, Value, json};
 
-use crate::context::PlatformContext;
+use crate::{base::error::store_failure, context::PlatformContext, documents::catalog};
 use connection::ProvisionedConnection;
 use directory::WorkflowDirectory;
 use history::InferredProvisionState;
@@ -105,7 +105,7 @@ pub(crate) async fn provision(
                 tracing::warn!(%error, "waiting for the metadata store to provision the workflows directory");
                 tokio::time::sleep(RETRY_DELAY).await;
             }
-            Err(error) => return Err(CommandError::new(ErrorCode::Store, error)),
+            Err(error) => return Err(store_failure(error)),
         }
     }
 }
@@ -259,10 +259,8 @@ impl DocumentProvisioner<'_> {
         if problems.is_empty() {
             return Ok(());
         }
-        let lines = problems.iter();
-        let lines = lines.map(|problem| format!("{}: {}", problem.pointer, problem.message));
         Err(ProvisionError::UnsupportedByMember(
-            lines.collect::<Vec<_>>().join("; "),
+            catalog::describe_errors(&problems),
         ))
     }
 

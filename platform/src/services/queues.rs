@@ -114,10 +114,7 @@ impl QueueRouter {
             running.state() == WorkflowRunState::Running || running.is_lingering()
         }) {
             Some(_) => Some(context.owner.node),
-            None => context
-                .lease(&workflow)
-                .await
-                .and_then(|lease| Some(lease.live_owner(context.store().now_ms())?.node)),
+            None => context.owner_node(&workflow).await,
         };
 
         let mut holders = self
@@ -338,16 +335,12 @@ pub(crate) async fn unblock_orphan(context: &PlatformContext, workflow: &str, si
     for QueueHolder { node, scope } in orphans.remove(workflow).unwrap_or_default() {
         let result = match peers::find(context, node).await {
             Some(peer) => {
-                call_peer(
-                    context,
-                    &peer,
-                    NodeRuntimeRequest::Sink {
-                        workflow: scope,
-                        sink: sink.to_owned(),
-                        command: SinkControlCommand::DeadLetter(None),
-                    },
-                )
-                .await
+                let request = NodeRuntimeRequest::Sink {
+                    workflow: scope,
+                    sink: sink.to_owned(),
+                    command: command.clone(),
+                };
+                call_peer(context, &peer, request).await
             }
             None => super::sink_controls::apply_command(context, &scope, sink, &command).await,
         };

@@ -18,6 +18,7 @@ use hermod_engine::{
 };
 
 use crate::{
+    base::error::{conflict, invalid, not_running, unavailable},
     context::PlatformContext,
     documents::compatibility::RESEND_JOBS,
     scheduler::resend_job::{matches_text, start},
@@ -43,8 +44,7 @@ pub(crate) async fn list_local(
     let (log, id) = (context.log_of(workflow), workflow.to_owned());
     // Blocks on disk I/O.
     let page = tokio::task::spawn_blocking(move || browse(&log, &id, &filter)).await;
-    let page = page
-        .map_err(|error| PlatformError::new(PlatformErrorKind::Unavailable, error.to_string()))?;
+    let page = page.map_err(unavailable)?;
     let Some(page) = page else {
         return Ok(BufferedMessagePage::default());
     };
@@ -97,10 +97,9 @@ pub(crate) async fn resend(
     workflow: &str,
     request: &ResendMessagesRequest,
 ) -> Result<ResendMessagesResponse, PlatformError> {
-    let conflict = |message: &str| PlatformError::new(PlatformErrorKind::Conflict, message);
     let running = context.engine.workflow(workflow);
     let running = running.filter(super::taps::is_running);
-    let running = running.ok_or_else(|| conflict("the workflow is not running"))?;
+    let running = running.ok_or_else(not_running)?;
     let all_sinks: Vec<_> = running
         .plan()
         .written()
@@ -112,7 +111,7 @@ pub(crate) async fn resend(
         .find(|id| !all_sinks.iter().any(|sink| **sink == ***id));
     if let Some(unknown) = unknown {
         let message = format!("the workflow has no sink `{unknown}`");
-        return Err(PlatformError::new(PlatformErrorKind::Invalid, message));
+        return Err(invalid(message));
     }
     let resend = ResendRequest {
         seqs: (request.from, request.until),
@@ -193,7 +192,6 @@ async fn start_job(
     workflow: &str,
     request: ResendJobRequest,
 ) -> Result<(), PlatformError> {
-    let conflict = |message: &str| PlatformError::new(PlatformErrorKind::Conflict, message);
     if !context.compatibility.all_support(RESEND_JOBS) {
         return Err(conflict(
             "resend jobs require all nodes to run version 0.3.0 or later",
@@ -203,16 +201,14 @@ async fn start_job(
         .engine
         .workflow(workflow)
         .filter(super::taps::is_running)
-        .ok_or_else(|| conflict("the workflow is not running"))?;
+        .ok_or_else(not_running)?;
 
     let started = start(context, running, request)
         .await
         .map_err(|_| PlatformError::new(PlatformErrorKind::Unknown, "the node is shutting down"))?;
     started.map_err(|error| match &error {
-        ResendJobError::NoSink(_) => {
-            PlatformError::new(PlatformErrorKind::Invalid, error.to_string())
-        }
-        ResendJobError::OtherBuffer | ResendJobError::Busy => conflict(&error.to_string()),
+        ResendJobError::NoSink(_) => invalid(&error),
+        ResendJobError::OtherBuffer | ResendJobError::Busy => conflict(&error),
         ResendJobError::Log(error) => from_log_error(error),
     })
 }

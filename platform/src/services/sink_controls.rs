@@ -11,14 +11,15 @@ use hermod_api::platform::{
 };
 use hermod_engine::internal::halt_if_superseded;
 use hermod_engine::internal::{LossDecisionError, decide_target_loss};
-use hermod_storage::{
-    ObjectKind, ReadConsistency, StoreEvent, StoreObject, internal::backlog_update,
-};
+use hermod_storage::{StoreEvent, StoreObject, internal::backlog_update};
 use serde_json::{Map, Value};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::context::PlatformContext;
+use crate::{
+    base::error::{conflict, invalid, not_running},
+    context::PlatformContext,
+};
 
 /// Interval between polls of the store.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -32,19 +33,8 @@ fn parse_paused(object: &StoreObject) -> Option<(String, BTreeSet<String>)> {
 }
 
 async fn load_paused(context: &PlatformContext) -> Option<BTreeMap<String, BTreeSet<String>>> {
-    let objects = context.registry().list_by_prefix(
-        ObjectKind::Setting,
-        PAUSED_SINKS_KEY_PREFIX,
-        ReadConsistency::Local,
-    );
-    Some(
-        objects
-            .await
-            .ok()?
-            .iter()
-            .filter_map(parse_paused)
-            .collect(),
-    )
+    let objects = context.local_settings(PAUSED_SINKS_KEY_PREFIX).await.ok()?;
+    Some(objects.iter().filter_map(parse_paused).collect())
 }
 
 /// Loads the paused sinks into the engine before the first workflow starts.
@@ -116,9 +106,7 @@ pub(crate) async fn apply_command(
 ) -> Result<(), PlatformError> {
     let running = context.engine.workflow(workflow);
     let running = running.filter(|it| super::taps::is_running(it) || it.is_lingering());
-    let running = running.ok_or_else(|| {
-        PlatformError::new(PlatformErrorKind::Conflict, "the workflow is not running")
-    })?;
+    let running = running.ok_or_else(not_running)?;
     let exists = match command {
         SinkControlCommand::Try => running.retry_sink(sink),
         SinkControlCommand::Skip(until) => running
@@ -133,7 +121,7 @@ pub(crate) async fn apply_command(
                     format!("sink `{sink}` has no failing message that can become a dead letter")
                 }
             };
-            return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
+            return Err(conflict(message));
         }
         SinkControlCommand::DecideLoss(decision, since_ms) => {
             let decided = decide_target_loss(&running, sink, *decision, *since_ms).await;
@@ -146,10 +134,7 @@ pub(crate) async fn apply_command(
             });
         }
         _ => {
-            return Err(PlatformError::new(
-                PlatformErrorKind::Invalid,
-                "this node does not support the command",
-            ));
+            return Err(invalid("this node does not support the command"));
         }
     };
     if exists {

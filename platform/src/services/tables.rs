@@ -8,12 +8,12 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::{
-    base::error::from_registry_error,
+    base::error::{from_registry_error, not_running},
     cluster::rpc::{self, NodeRuntimeRequest, NodeTableRequest},
     context::PlatformContext,
-    scheduler::plans::stored_plan,
     scheduler::{
         cluster_status::{self, WorkflowOwner},
+        plans::stored_plan,
         stored_tables,
     },
 };
@@ -183,10 +183,6 @@ fn ensure_known(tables: &[TableStatus], names: &[String]) -> Result<(), Platform
         }
     }
     Ok(())
-}
-
-fn not_running() -> PlatformError {
-    PlatformError::new(PlatformErrorKind::Conflict, "the workflow is not running")
 }
 
 pub(super) fn unavailable(error: &dyn std::fmt::Display) -> PlatformError {

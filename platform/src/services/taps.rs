@@ -3,7 +3,7 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -13,7 +13,13 @@ use hermod_api::platform::{
 use hermod_engine::{LiveTap, SampledEdgeMessage, TapError, Workflow, WorkflowRunState};
 use tokio::time::Instant;
 
-use crate::context::PlatformContext;
+use crate::{
+    base::{
+        error::{conflict, not_running},
+        mutex::lock,
+    },
+    context::PlatformContext,
+};
 
 /// A viewer expires after this long without a poll.
 const VIEWER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,13 +48,13 @@ impl TapViewerRegistry {
         query: &TapQuery,
     ) -> Result<TapPollResponse, PlatformError> {
         let running = context.engine.workflow(workflow).filter(is_running);
-        let running = running.ok_or_else(|| conflict("the workflow is not running"))?;
+        let running = running.ok_or_else(not_running)?;
         let epoch = running.epoch();
         if query.epoch.is_some_and(|expected| expected != epoch) {
             let message = format!("the workflow was restarted on node `{}`", context.name);
             return Err(conflict(message));
         }
-        let mut viewers = self.lock();
+        let mut viewers = lock(&self.viewers);
         let viewer = match viewers.get_mut(&query.viewer) {
             Some(viewer) if viewer.epoch == epoch => viewer,
             _ if query.epoch.is_some() => {
@@ -101,17 +107,13 @@ impl TapViewerRegistry {
 
     /// Returns a viewer's expiry time, or removes the viewer if it has passed.
     fn deadline_or_expire(&self, viewer: &str) -> Option<Instant> {
-        let mut viewers = self.lock();
+        let mut viewers = lock(&self.viewers);
         let deadline = viewers.get(viewer)?.last_poll + VIEWER_TIMEOUT;
         if deadline > Instant::now() {
             return Some(deadline);
         }
         viewers.remove(viewer);
         None
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, TapViewer>> {
-        self.viewers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -134,10 +136,6 @@ fn to_api(epoch: u64, sampled: &SampledEdgeMessage) -> TappedMessage {
             .as_ref()
             .map(|original| MessageView::of(original).masked()),
     }
-}
-
-fn conflict(message: impl Into<String>) -> PlatformError {
-    PlatformError::new(PlatformErrorKind::Conflict, message)
 }
 
 fn api_error(error: TapError) -> PlatformError {

@@ -10,8 +10,8 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use hermod_api::platform::verification::{self, SUMMARY_KEY_PREFIX};
 use hermod_engine::{VerificationSchedule, WorkflowRunState};
+use hermod_storage::StoreObject;
 use hermod_storage::internal::AuditKind;
-use hermod_storage::{ObjectKind, ReadConsistency, StoreObject};
 use hermod_verify::{Verification, VerificationOptions, VerificationState};
 use prometheus::{IntGaugeVec, Opts};
 use tokio::time::sleep;
@@ -81,12 +81,7 @@ pub(crate) async fn follow(context: Arc<PlatformContext>, stop: CancellationToke
 impl VerificationService {
     async fn poll(&mut self) {
         let context = self.context.clone();
-        let registry = context.registry();
-        let objects = registry.list_by_prefix(
-            ObjectKind::Setting,
-            SUMMARY_KEY_PREFIX,
-            ReadConsistency::Local,
-        );
+        let objects = context.local_settings(SUMMARY_KEY_PREFIX);
         let Ok(objects) = objects.await else { return };
         self.running.retain(|_, ended| !ended.is_cancelled());
         let mut latest = HashMap::new();

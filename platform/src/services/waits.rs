@@ -6,7 +6,7 @@
 use std::{
     collections::HashMap,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -29,7 +29,10 @@ use tokio::{
 
 use super::tables::unavailable;
 use crate::{
-    base::error::from_registry_error,
+    base::{
+        error::{conflict, from_registry_error},
+        mutex::lock,
+    },
     cluster::rpc::{self, NodeRuntimeRequest},
     context::PlatformContext,
     scheduler::{
@@ -147,7 +150,11 @@ impl WaitRegistry {
             return Ok(waiting(NOT_STARTED));
         };
         let known = wait_id
-            .and_then(|id| self.lock().get(&id).map(|wait| (id.clone(), wait.clone())))
+            .and_then(|id| {
+                lock(&self.waits)
+                    .get(&id)
+                    .map(|wait| (id.clone(), wait.clone()))
+            })
             .filter(|(_, wait)| {
                 wait.workflow.id() == running.id() && wait.workflow.epoch() == running.epoch()
             });
@@ -167,7 +174,7 @@ impl WaitRegistry {
             .ok()
             .and_then(|outcome| outcome.ok()?.clone());
         if let Some(outcome) = outcome {
-            self.lock().remove(&id);
+            lock(&self.waits).remove(&id);
             return Ok(outcome);
         }
 
@@ -181,10 +188,10 @@ impl WaitRegistry {
         context: &PlatformContext,
         workflow: Workflow,
     ) -> Result<(String, Arc<RunningWait>), PlatformError> {
-        let mut waits = self.lock();
+        let mut waits = lock(&self.waits);
         if waits.len() >= WAITS_MAX {
             let message = format!("{WAITS_MAX} waits are already running on this node");
-            return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
+            return Err(conflict(message));
         }
         // With the epoch, an ID from an earlier run never continues another client's older wait.
         let id = format!(
@@ -210,13 +217,9 @@ impl WaitRegistry {
                 () = wait.abandoned() => {}
                 () = cancelled.cancelled() => {}
             }
-            registry.lock().remove(&id);
+            lock(&registry.waits).remove(&id);
         });
         Ok(started)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Arc<RunningWait>>> {
-        self.waits.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::{
     sync::{Arc, PoisonError},
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::{Duration, UNIX_EPOCH},
 };
 
 use prometheus::{IntGauge, Registry};
@@ -50,7 +50,7 @@ impl Tls {
         loop {
             let expires_at = self.loaded().expires_at;
             metrics.0.set(expires_at as i64);
-            warnings.warn_on_expiry(expires_at, now());
+            warnings.warn_on_expiry(expires_at, clock::system_time_s());
             let sleep = tokio::time::sleep(self.files.look_every);
             if stop.run_until_cancelled(sleep).await.is_none() {
                 return;
@@ -141,11 +141,6 @@ impl TlsWarningState {
             );
         }
     }
-}
-
-fn now() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    now.unwrap_or_default().as_secs()
 }
 
 #[cfg(test)]

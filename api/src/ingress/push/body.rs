@@ -80,11 +80,7 @@ async fn collect(
 
 /// Closes the connection if the body is unread, since it cannot be reused for another request.
 pub(super) fn close_if_unread(body: &Incoming, problem: HttpProblem) -> HttpProblem {
-    if body.is_end_stream() {
-        problem
-    } else {
-        problem.close_connection()
-    }
+    problem.close_connection_if(!body.is_end_stream())
 }
 
 pub(super) fn too_large(limit: usize) -> HttpProblem {

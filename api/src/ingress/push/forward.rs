@@ -11,7 +11,7 @@ use axum::body::Body;
 use bytes::Bytes;
 use hermod_sdk::{PushProtocol, PushRequest};
 use hyper::{
-    Method, Response, StatusCode,
+    Method, Response,
     body::{Body as _, Incoming},
     http::request::Parts,
 };
@@ -151,12 +151,7 @@ pub(super) async fn locate_source<N: Node>(
 }
 
 fn owner_unknown(retry_after: Duration) -> HttpProblem {
-    HttpProblem::new(
-        ErrorCode::Unavailable,
-        StatusCode::SERVICE_UNAVAILABLE,
-        NO_OWNER,
-    )
-    .retry_after(Some(retry_after))
+    HttpProblem::unavailable(ErrorCode::Unavailable, NO_OWNER, retry_after)
 }
 
 /// Forwards a request and waits for the response.
@@ -166,17 +161,17 @@ async fn send<N: Node>(
 ) -> Result<ForwardedResponse, HttpProblem> {
     let protocol = request.protocol;
     let limit = Duration::from_millis(request.deadline_ms) + GRACE;
-    let unavailable = StatusCode::SERVICE_UNAVAILABLE;
     match tokio::time::timeout(limit, node.forward(request)).await {
         Ok(ForwardOutcome::Answer(reply)) => Ok(reply),
         Ok(ForwardOutcome::Nobody) => Err(response::source_not_found(protocol)),
         Ok(ForwardOutcome::OwnerUnknown { retry_after }) => Err(owner_unknown(retry_after)),
         Ok(ForwardOutcome::OwnerUnreachable) => {
             let detail = "the node that runs the workflow is unreachable; no messages were stored";
-            Err(
-                HttpProblem::new(ErrorCode::NodeUnavailable, unavailable, detail)
-                    .retry_after(Some(MOVE_RETRY_AFTER)),
-            )
+            Err(HttpProblem::unavailable(
+                ErrorCode::NodeUnavailable,
+                detail,
+                MOVE_RETRY_AFTER,
+            ))
         }
         // I1, I7: a missing response is neither a success nor a rejection.
         Ok(ForwardOutcome::OutcomeUnknown) | Err(_) => Err(response::outcome_unknown(

@@ -156,8 +156,7 @@ impl<N: Node> GrpcIngressService<N> {
     async fn handle_publish(self: Arc<Self>, request: hyper::Request<Incoming>) -> Response<Body> {
         let Ok(_permit) = self.calls.try_acquire() else {
             let detail = "too many concurrent calls; no messages were stored";
-            let busy = HttpProblem::new(ErrorCode::Full, StatusCode::SERVICE_UNAVAILABLE, detail)
-                .retry_after(Some(Duration::from_secs(1)));
+            let busy = HttpProblem::unavailable(ErrorCode::Full, detail, Duration::from_secs(1));
             return status::from_problem(&busy).into_http();
         };
         let arrived_at = Instant::now();

@@ -93,12 +93,7 @@ pub(super) fn source_not_found(protocol: PushProtocol) -> HttpProblem {
 /// Returns the error for a source whose workflow is stopped.
 pub(super) fn stopped() -> HttpProblem {
     let detail = "the workflow is stopped; no messages were stored";
-    HttpProblem::new(
-        ErrorCode::NotRunning,
-        StatusCode::SERVICE_UNAVAILABLE,
-        detail,
-    )
-    .retry_after(Some(STOPPED_RETRY_AFTER))
+    HttpProblem::unavailable(ErrorCode::NotRunning, detail, STOPPED_RETRY_AFTER)
 }
 
 /// Responds to `HEAD` and `OPTIONS`, which some services send to verify an endpoint before using
@@ -154,23 +149,20 @@ pub(super) fn rejected(rejection: PushRejection) -> HttpProblem {
 
 /// Returns the error for messages that the workflow did not acknowledge.
 pub(super) fn submit_failed(error: SubmitError) -> HttpProblem {
-    let unavailable = StatusCode::SERVICE_UNAVAILABLE;
     match error {
         SubmitError::Full { retry_after } => {
             let detail = "the buffer is full; no messages were stored";
-            HttpProblem::new(ErrorCode::Full, unavailable, detail).retry_after(Some(retry_after))
+            HttpProblem::unavailable(ErrorCode::Full, detail, retry_after)
         }
         SubmitError::Draining => {
             let detail = "the workflow is shutting down; no messages were stored";
-            HttpProblem::new(ErrorCode::Draining, unavailable, detail)
-                .retry_after(Some(RESTART_RETRY_AFTER))
+            HttpProblem::unavailable(ErrorCode::Draining, detail, RESTART_RETRY_AFTER)
         }
         SubmitError::NotRunning { .. } => {
             // The reason may reveal internal hosts and paths, so it appears only in the log and the
             // workflow status.
             let detail = "the workflow is not running; no messages were stored";
-            HttpProblem::new(ErrorCode::NotRunning, unavailable, detail)
-                .retry_after(Some(RESTART_RETRY_AFTER))
+            HttpProblem::unavailable(ErrorCode::NotRunning, detail, RESTART_RETRY_AFTER)
         }
         SubmitError::TooLarge { reason } => HttpProblem::new(
             ErrorCode::BodyTooLarge,

@@ -44,7 +44,6 @@ pub(super) struct SseSubscriber<N> {
 
 /// Converts the first poll response into the initial events or an HTTP error.
 pub(super) fn initial_batch(reply: SsePollResponse) -> Result<SseEventBatch, HttpProblem> {
-    let unavailable = StatusCode::SERVICE_UNAVAILABLE;
     Err(match reply {
         SsePollResponse::News(batch) => return Ok(batch),
         SsePollResponse::Refused { .. } => {
@@ -57,13 +56,11 @@ pub(super) fn initial_batch(reply: SsePollResponse) -> Result<SseEventBatch, Htt
         }
         SsePollResponse::Stopped => {
             let detail = "the workflow that owns the stream is stopped";
-            HttpProblem::new(ErrorCode::NotRunning, unavailable, detail)
-                .retry_after(Some(STOPPED_RETRY_AFTER))
+            HttpProblem::unavailable(ErrorCode::NotRunning, detail, STOPPED_RETRY_AFTER)
         }
         SsePollResponse::Unknown => {
             let detail = "the node that owns the stream is not responding or is not known yet";
-            HttpProblem::new(ErrorCode::NodeUnavailable, unavailable, detail)
-                .retry_after(Some(RETRY_INTERVAL))
+            HttpProblem::unavailable(ErrorCode::NodeUnavailable, detail, RETRY_INTERVAL)
         }
         SsePollResponse::TooMany => too_many_clients(),
     })

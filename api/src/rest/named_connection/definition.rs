@@ -18,7 +18,9 @@ use crate::{
         connection::{READ_ONLY_FIELDS, new_id},
         connector_kind::config_schema,
         context::ApiContext,
-        error::{conflict, errors_only, forbidden, invalid, invalid_at, invalid_config},
+        error::{
+            conflict, errors_only, forbidden, invalid, invalid_at, invalid_config, reject_if_any,
+        },
         request::ApiRequest,
         resources, secret,
     },
@@ -169,11 +171,7 @@ pub(crate) async fn validate(
             .connectors
             .validate_connection(DIRECTION, &sink),
     );
-    if errors.is_empty() {
-        Ok(())
-    } else {
-        Err(invalid(errors))
-    }
+    reject_if_any(errors)
 }
 
 /// Returns a complete sink with a connection's options, and the connector's example for the rest.

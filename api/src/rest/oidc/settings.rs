@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use url::{Host, Url};
 
-use crate::diagnostic::DocumentDiagnostic;
+use crate::{diagnostic::DocumentDiagnostic, rest::error::error_at};
 
 /// The setting, with its secret decrypted.
 #[derive(Clone, Deserialize)]
@@ -68,11 +68,7 @@ pub(crate) fn check(value: &Value) -> Vec<DocumentDiagnostic> {
         }
         Ok(_) => None,
     };
-    let problem = problem.map(|(pointer, message)| DocumentDiagnostic {
-        pointer: format!("/value{pointer}"),
-        message,
-        warning: false,
-    });
+    let problem = problem.map(|(pointer, message)| error_at(format!("/value{pointer}"), message));
     problem.into_iter().collect()
 }
 

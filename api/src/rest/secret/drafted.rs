@@ -9,14 +9,11 @@ use hermod_storage::ObjectKey;
 use serde_json::{Map, Value};
 
 use super::{
-    PLACEHOLDER, PrepareSecretsError, SEALED, SecretDestination, carry_over_all, contains_sealed,
-    decrypt_all, expand_pairs, is_reference, is_same_item, mask_sealed, masked,
+    PLACEHOLDER, PrepareSecretsError, SEALED, SecretDestination, carry_over_all, config_error,
+    contains_sealed, decrypt_all, expand_pairs, is_reference, is_same_item, mask_sealed, masked,
     remove_null_secrets, schema, single_field,
 };
-use crate::{
-    diagnostic::DocumentDiagnostic,
-    platform::{ConnectorDirection, PlatformError, PlatformServices},
-};
+use crate::platform::{ConnectorDirection, PlatformError, PlatformServices};
 
 /// The secrets in one of a stored draft's lists of connectors.
 pub(crate) struct DraftSecrets<'a> {
@@ -64,7 +61,9 @@ impl DraftSecrets<'_> {
         };
         if contains_sealed(config) {
             let message = "contains the reserved key `$sealed`, which cannot be used in documents";
-            return Err(PrepareSecretsError::Invalid(vec![error_at("", message)]));
+            return Err(PrepareSecretsError::Invalid(vec![config_error(
+                "", message,
+            )]));
         }
 
         self.fill_in(&kind, config, stored)?;
@@ -99,7 +98,7 @@ impl DraftSecrets<'_> {
             .pointers(&kind, config)
             .iter()
             .filter(|pointer| has_placeholder(config, pointer, "set"))
-            .map(|pointer| error_at(pointer, message))
+            .map(|pointer| config_error(pointer, message))
             .collect();
         if errors.is_empty() {
             Ok(())
@@ -196,13 +195,5 @@ fn has_placeholder(config: &Value, pointer: &str, state: &str) -> bool {
 fn copy(from: &Value, to: &mut Value, pointer: &str) {
     if let (Some(source), Some(target)) = (from.pointer(pointer), to.pointer_mut(pointer)) {
         target.clone_from(source);
-    }
-}
-
-fn error_at(pointer: &str, message: &str) -> DocumentDiagnostic {
-    DocumentDiagnostic {
-        pointer: format!("/config{pointer}"),
-        message: message.to_owned(),
-        warning: false,
     }
 }

@@ -6,9 +6,11 @@ use hermod_alerts::NOTIFICATION_SETTING;
 use serde_json::Value;
 
 use crate::{
-    diagnostic::DocumentDiagnostic,
     http::problem::HttpProblem,
-    rest::{error::invalid, oidc},
+    rest::{
+        error::{error_at, reject_if_any},
+        oidc,
+    },
 };
 
 /// A secret, and the keys of its setting that determine where and how it is sent.
@@ -61,20 +63,14 @@ pub(super) fn check(
             .is_none_or(|key| normalized(&after[key]).is_some());
         let mut keys = binding.destination.iter().copied();
         let changed = keys.find(|key| normalized(&before[*key]) != normalized(&after[*key]))?;
-        (keeps_secret && is_sent).then(|| DocumentDiagnostic {
-            pointer: format!("/value/{secret}"),
-            message: format!(
+        (keeps_secret && is_sent).then(|| {
+            let message = format!(
                 "`{changed}` has changed, so enter `{secret}` again: a stored secret is sent only to the address it was saved for"
-            ),
-            warning: false,
+            );
+            error_at(format!("/value/{secret}"), message)
         })
     });
-    let errors: Vec<_> = errors.collect();
-    if errors.is_empty() {
-        Ok(())
-    } else {
-        Err(invalid(errors))
-    }
+    reject_if_any(errors.collect())
 }
 
 /// Returns a value as a string, so that `587` equals `"587"`. Returns `None` for any form of unset

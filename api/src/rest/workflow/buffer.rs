@@ -7,7 +7,7 @@ use hermod_model::{
     operations::{MigrateRequest, MigrationTarget},
 };
 use hermod_storage::internal::AuditKind;
-use hermod_storage::{ObjectKind, ObjectPrecondition, registry::WorkflowWrite};
+use hermod_storage::{ObjectPrecondition, registry::WorkflowWrite};
 use serde_json::{Map, Value};
 
 use super::{checks::validate_and_claim, load_view, strip_read_only};
@@ -78,7 +78,7 @@ pub(crate) async fn migrate(
 ) -> Result<ApiResponse, HttpProblem> {
     let MigrateRequest { buffer: target } = request.body()?;
     let id = request.id();
-    let entity = context.registry.get(ObjectKind::Workflow, id).await?;
+    let entity = context.workflow(id).await?;
     let is_replicated = context.platform.workflows.buffer_group(id).await.is_some();
     let requested = requested_type(&entity.document);
     let kind = target.as_str();

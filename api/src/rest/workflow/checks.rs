@@ -11,7 +11,7 @@ use crate::{
     rest::{
         context::ApiContext,
         endpoints,
-        error::{errors_only, invalid},
+        error::{error_at, errors_only, reject_if_any},
         request::ApiRequest,
         resources,
     },
@@ -93,10 +93,9 @@ fn dangling_references(document: &Map<String, Value>, bundle: &Value) -> Vec<Doc
             .flatten()
             .any(|item| ConnectorRef::from(item).id() == Some(id))
     };
-    let missing = |pointer: String, list: &str, id: &str| DocumentDiagnostic {
-        pointer,
-        message: format!("there is no {} `{id}`", list.trim_end_matches('s')),
-        warning: false,
+    let missing = |pointer: String, list: &str, id: &str| {
+        let message = format!("there is no {} `{id}`", list.trim_end_matches('s'));
+        error_at(pointer, message)
     };
     let mut diagnostics = Vec::new();
     for (index, step) in WorkflowRef::from(document).steps().enumerate() {
@@ -159,12 +158,7 @@ pub(super) async fn validate_and_claim(
 }
 
 pub(crate) fn reject_errors(findings: Vec<DocumentDiagnostic>) -> Result<(), HttpProblem> {
-    let errors = errors_only(findings);
-    if errors.is_empty() {
-        Ok(())
-    } else {
-        Err(invalid(errors))
-    }
+    reject_if_any(errors_only(findings))
 }
 
 pub(super) async fn claim_endpoints(

@@ -119,7 +119,7 @@ impl PlannedEdit {
         // Nor must one for a sink that it does not have yet.
         if plan.checked
             && !request.sink_orders.is_empty()
-            && let Ok(stored) = context.registry.get(ObjectKind::Workflow, id).await
+            && let Ok(stored) = context.workflow(id).await
         {
             let current = ConnectorReferences::of(&stored.document).sinks;
             request
@@ -266,7 +266,7 @@ pub(crate) async fn apply_to_backlog(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = request.id();
-    let entity = context.registry.get(ObjectKind::Workflow, id).await?;
+    let entity = context.workflow(id).await?;
     let bundle = context.registry.bundle_of(&entity.document).await?;
     let orders = EditRequest {
         applies_to_backlog: true,

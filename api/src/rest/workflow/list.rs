@@ -22,7 +22,7 @@ use crate::{
     platform::extended::ExtendedWorkflowStatus,
     rest::{
         context::ApiContext,
-        filter::{matching_objects, parameter},
+        filter::matching_objects,
         page::paginate,
         request::{ApiRequest, ApiResponse},
         route::{ParameterKind, QueryParameter},
@@ -34,7 +34,7 @@ const ATTENTION: &str = "attention";
 
 /// The parameters that need the status or the name of every workflow.
 pub(crate) const RANKING_PARAMETERS: &[QueryParameter] = &[
-    parameter(
+    QueryParameter::new(
         "health",
         ParameterKind::Choice(&[
             ATTENTION,
@@ -52,18 +52,18 @@ pub(crate) const RANKING_PARAMETERS: &[QueryParameter] = &[
         ]),
         "Only workflows with this health, or all that need `attention`",
     ),
-    parameter(
+    QueryParameter::new(
         "backlog_min",
         ParameterKind::Number(1, 1_000_000_000_000),
         "Only workflows whose slowest sink has at least this many messages pending",
     ),
-    parameter(
+    QueryParameter::new(
         "sort",
         ParameterKind::Choice(&["name", "health", "backlog"]),
         "Sorts by name, with the worst health first, or with the largest backlog first. Without \
          it, workflows are sorted by ID",
     ),
-    parameter("reverse", ParameterKind::Flag, "Reverses the order"),
+    QueryParameter::new("reverse", ParameterKind::Flag, "Reverses the order"),
 ];
 
 type HealthCounts = BTreeMap<&'static str, usize>;

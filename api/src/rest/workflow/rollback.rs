@@ -34,7 +34,7 @@ use crate::{
         dependents,
         dto::{NotRestored, NotRestoredReason, RollbackPreview, RollbackReport, RollbackRequest},
         endpoints,
-        error::precondition_failed,
+        error::{error_at, precondition_failed},
         request::{ApiRequest, ApiResponse},
         resources,
     },
@@ -361,12 +361,4 @@ fn skipped_names(report: &RollbackReport) -> String {
         .map(|item| item.name.as_str())
         .collect();
     names.join(", ")
-}
-
-fn error_at(pointer: String, message: String) -> DocumentDiagnostic {
-    DocumentDiagnostic {
-        pointer,
-        message,
-        warning: false,
-    }
 }

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use hermod_model::operations::{SnapshotRequest, SourceOrder};
 use hermod_sdk::{GapRemedy, SourceCommand};
-use hermod_storage::{ObjectKind, internal::AuditKind};
+use hermod_storage::internal::AuditKind;
 use tokio::time::{Instant, sleep};
 
 use crate::{
@@ -27,14 +27,11 @@ pub(crate) async fn snapshot(
 ) -> Result<ApiResponse, HttpProblem> {
     let SnapshotRequest { tables } = request.body()?;
     let id = request.id();
-    let workflow = context.registry.get(ObjectKind::Workflow, id).await?;
+    let workflow = context.workflow(id).await?;
     let audit = request
         .audit(AuditKind::WorkflowSnapshot)
         .with("tables", tables.join(", "));
-    context
-        .registry
-        .record(audit.draft_of("workflow", id))
-        .await?;
+    context.audit_workflow(id, &audit).await?;
 
     let is_complete = tables.is_empty();
     let command = SourceCommand::snapshot(tables.into_iter().map(Into::into).collect());
@@ -76,7 +73,7 @@ pub(crate) async fn accept_gap(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = request.id();
-    let workflow = context.registry.get(ObjectKind::Workflow, id).await?;
+    let workflow = context.workflow(id).await?;
     let status = failed_status(&context, id)
         .await
         .filter(|_| workflow.is("active"));
@@ -87,10 +84,7 @@ pub(crate) async fn accept_gap(
         })?;
 
     let audit = request.audit(AuditKind::WorkflowAcceptGap);
-    context
-        .registry
-        .record(audit.draft_of("workflow", id))
-        .await?;
+    context.audit_workflow(id, &audit).await?;
     context
         .registry
         .commit(source_order::give(id, &order))

@@ -287,11 +287,7 @@ struct AssembledBundle<'a> {
 
 impl AssembledBundle<'_> {
     fn finding(&self, pointer: &str, message: &str, warning: bool) -> ErrorDetail {
-        let severity = if warning {
-            FileFindingSeverity::Warning
-        } else {
-            FileFindingSeverity::Error
-        };
+        let severity = FileFindingSeverity::new(warning);
         for (bundle_pointer, document, file_pointer) in &self.origins {
             let rest = pointer.strip_prefix(bundle_pointer.as_str());
             if let Some(rest) = rest.filter(|rest| rest.is_empty() || rest.starts_with('/')) {

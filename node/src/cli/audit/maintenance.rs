@@ -128,10 +128,7 @@ fn trim(client: &ApiClient, until_ms: u64) -> Result<Option<ClientResponse>, Com
         return Ok(None);
     };
 
-    let response = client
-        .request(Method::POST, &["audit", "trim"])
-        .body(&TrimAuditRequest { first })
-        .send()?;
+    let response = client.post_json(&["audit", "trim"], &TrimAuditRequest { first })?;
     Ok(Some(response))
 }
 

@@ -49,8 +49,7 @@ pub(super) fn remove(
     let request = client.request(Method::POST, &["cluster", "nodes", name, "remove"]);
     match request.query("force", is_forced).send() {
         Err(failure) if failure.code == ErrorCode::NoSuchObject => {
-            let request = client.request(Method::DELETE, &["cluster", "nodes", name]);
-            request.send()?;
+            client.delete(&["cluster", "nodes", name])?;
             warn("the server is older than 0.6.0, and does not say what only that node had");
             Ok(NodeRemoval::default())
         }

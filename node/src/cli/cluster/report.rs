@@ -37,10 +37,10 @@ impl ClusterReport {
 
     pub(super) fn print(&self) {
         let Self { status, raft, .. } = self;
-        let rows: Vec<_> = self.nodes().iter().map(row).collect();
+        let nodes = self.nodes();
         output::table(
             ["NAME", "ID", "ADDRESS", "ROLE", "LAST SEEN", "STATE"],
-            &rows,
+            nodes.iter().map(row),
         );
 
         let node = &status.overview.node;
@@ -92,29 +92,26 @@ fn print_buffer_groups(groups: &[BufferGroupStatus]) {
     if groups.is_empty() {
         return;
     }
-    let rows: Vec<_> = groups
-        .iter()
-        .map(|group| {
-            let state = match group.state {
-                BufferGroupState::Healthy => "healthy",
-                BufferGroupState::UnderReplicated => "under-replicated",
-                BufferGroupState::NoLeader => "no leader",
-                BufferGroupState::Conflict => "conflict",
-                _ => "no quorum",
-            };
-            let replicas: Vec<_> = group.replicas.iter().map(describe_replica).collect();
-            [
-                group.group.to_string(),
-                state.to_owned(),
-                group.leader.clone().unwrap_or_else(|| "–".to_owned()),
-                replicas.join(", "),
-                output::truncate(&group.workflows.join(", "), 60),
-            ]
-        })
-        .collect();
+    let rows = groups.iter().map(|group| {
+        let state = match group.state {
+            BufferGroupState::Healthy => "healthy",
+            BufferGroupState::UnderReplicated => "under-replicated",
+            BufferGroupState::NoLeader => "no leader",
+            BufferGroupState::Conflict => "conflict",
+            _ => "no quorum",
+        };
+        let replicas: Vec<_> = group.replicas.iter().map(describe_replica).collect();
+        [
+            group.group.to_string(),
+            state.to_owned(),
+            group.leader.clone().unwrap_or_else(|| "–".to_owned()),
+            replicas.join(", "),
+            output::truncate(&group.workflows.join(", "), 60),
+        ]
+    });
     output::line("");
     let headers = ["BUFFER GROUP", "STATE", "LEADER", "REPLICAS", "WORKFLOWS"];
-    output::table(headers, &rows);
+    output::table(headers, rows);
     for group in groups {
         for BufferReplicaStatus { node, error, .. } in &group.replicas {
             if let Some(error) = error {

@@ -22,7 +22,7 @@ const AFTER_HELP: &str = "Examples:\n  \
  Tables are created as needed; a database on a server must exist. A file's columns are typed by\n\
  their contents. A target that already has rows is changed only with --replace or --append.\n\
  To resume an interrupted copy, run the command again; the result is then verified.\n\n\
- Constraints, views, triggers and the like are not copied; the copy names each one.\n\
+ Constraints, views, triggers and similar objects are listed but not copied.\n\
  To keep them, use `hermod migrate`.\n\n\
  Passwords come from the URL, HERMOD_FROM_PASSWORD and HERMOD_TO_PASSWORD, PGPASSWORD,\n\
  MYSQL_PWD or CLICKHOUSE_PASSWORD, or a prompt.\n\n\
@@ -51,7 +51,8 @@ pub(in crate::cli) struct CopyArgs {
     /// Name of the target table; {table} and {schema} stand for the source's [default: the same name]
     #[arg(long, value_name = "TABLE")]
     into: Option<String>,
-    /// Keep copying changes until Ctrl-C, which first catches up; needs replication privileges at the source
+    /// Keep copying changes until Ctrl-C, then catch up and exit. Requires replication privileges
+    /// at the source
     #[arg(long)]
     follow: bool,
     /// Compare every row afterward, or the row counts if one side is a file
@@ -60,7 +61,7 @@ pub(in crate::cli) struct CopyArgs {
     /// Start over: delete all rows from the target tables, or overwrite the target file
     #[arg(long)]
     replace: bool,
-    /// Add a file's rows to a table that has rows; a row with the same key is overwritten
+    /// Add a file's rows to a non-empty table, overwriting rows with the same key
     #[arg(long, conflicts_with = "replace")]
     append: bool,
     /// Set an option of the source, as listed by `hermod connectors`; can be repeated

@@ -26,12 +26,11 @@ pub(super) fn print(format: CliOutputFormat, plan: &FilePlan) {
         plan.target
     ));
 
-    let rows: Vec<_> = plan
+    let rows = plan
         .columns
         .iter()
-        .map(|column| [truncate(&column.name, usize::MAX), type_name(column)])
-        .collect();
-    output::table(["COLUMN", "TYPE"], &rows);
+        .map(|column| [truncate(&column.name, usize::MAX), type_name(column)]);
+    output::table(["COLUMN", "TYPE"], rows);
 
     for warning in &plan.warnings {
         output::line(format!("\nwarning: {}", truncate(warning, usize::MAX)));

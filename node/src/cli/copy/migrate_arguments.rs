@@ -31,7 +31,7 @@ const AFTER_HELP: &str = "Examples:\n  \
 pub(in crate::cli) struct MigrateArgs {
     #[command(flatten)]
     pub(super) copy: CopyArgs,
-    /// Load the rows into tables that the application has created, and change none of them
+    /// Load the rows into existing tables without changing their schema
     #[arg(long, conflicts_with_all = ["cast", "grants", "ignore_case"])]
     pub(super) data_only: bool,
     /// Within one engine, also carry over privileges and the database's settings
@@ -40,7 +40,7 @@ pub(in crate::cli) struct MigrateArgs {
     /// Fail if any object is left out
     #[arg(long)]
     pub(super) strict: bool,
-    /// Let keys that ignore case go on doing so in PostgreSQL, with the type citext
+    /// Preserve case-insensitive keys in PostgreSQL, using the type citext
     #[arg(long)]
     pub(super) ignore_case: bool,
     /// Give tables, columns and indexes lowercase names in PostgreSQL
@@ -62,8 +62,8 @@ pub(in crate::cli) fn describe(command: Command) -> Command {
             "from" => "A PostgreSQL, MySQL or MariaDB URL, or a SQLite file (*.db)",
             "to" => "A PostgreSQL URL, or a MySQL or MariaDB URL if FROM is one",
             "into" => "Name of the target tables in another engine, such as app.{table} [default: the same name]",
-            "follow" => "Keep copying changes until Ctrl-C, which catches up and adds the constraints and triggers",
-            "replace" => "Start over: drop the target's tables and create them again; with --data-only, delete their rows",
+            "follow" => "Keep copying changes until Ctrl-C, then catch up and add the constraints and triggers",
+            "replace" => "Drop and recreate the target's tables. With --data-only, delete their rows instead",
             "dry_run" => "Print the DDL and what cannot be carried over, and change nothing",
             "verify" | "append" => return argument.hide(true),
             _ => return argument,

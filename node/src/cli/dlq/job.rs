@@ -31,11 +31,7 @@ pub(super) fn start(
     format: CliOutputFormat,
 ) -> Result<(), CommandError> {
     let path = ["workflows", workflow, "dead-letters", "jobs"];
-    let mut job: ExtendedDeadLetterJob = client
-        .request(Method::POST, &path)
-        .body(body)
-        .send()?
-        .parse()?;
+    let mut job: ExtendedDeadLetterJob = client.post_json(&path, body)?.parse()?;
     let mut last_report = Instant::now();
     while job.state == JobState::Running {
         std::thread::sleep(POLL_INTERVAL);
@@ -91,30 +87,26 @@ pub(super) fn list(
         return Ok(());
     }
     let jobs: UnpagedList<ExtendedDeadLetterJob> = parse(&response)?;
-    let rows: Vec<_> = jobs
-        .data
-        .iter()
-        .map(|job| {
-            [
-                job.id.clone(),
-                hermod_api::rfc3339_ms(job.started_ms as i64),
-                job.workflow.clone(),
-                format!(
-                    "{}{}",
-                    verb(job.action),
-                    if job.dry_run { " (dry run)" } else { "" }
-                ),
-                state_label(job.state).to_owned(),
-                format!("{} of {}", job.changed, job.matched),
-                job.by.clone(),
-            ]
-        })
-        .collect();
+    let rows = jobs.data.iter().map(|job| {
+        [
+            job.id.clone(),
+            hermod_api::rfc3339_ms(job.started_ms as i64),
+            job.workflow.clone(),
+            format!(
+                "{}{}",
+                verb(job.action),
+                if job.dry_run { " (dry run)" } else { "" }
+            ),
+            state_label(job.state).to_owned(),
+            format!("{} of {}", job.changed, job.matched),
+            job.by.clone(),
+        ]
+    });
     output::table(
         [
             "JOB", "STARTED", "WORKFLOW", "ACTION", "STATE", "CHANGED", "BY",
         ],
-        &rows,
+        rows,
     );
     Ok(())
 }

@@ -32,7 +32,7 @@ use tokio::runtime::Runtime;
 
 use super::{
     operation::{DlqOperation, DlqPageRequest, DlqSelection, expand_ranges},
-    view::{DlqListEntry, DlqListPage, DlqWorkflowCount},
+    view::{DlqListEntry, DlqListPage, DlqWorkflowCount, decode},
 };
 use crate::cli::{
     cluster_buffer::{ReportedGroups, replica_directories, warn},
@@ -174,7 +174,7 @@ impl LocalDlq {
                 ))?
             }
         };
-        serde_json::from_value(response).map_err(|error| super::remote::invalid_response(&error))
+        decode(response)
     }
 
     fn execute(
@@ -189,7 +189,7 @@ impl LocalDlq {
             (None, [only], _) => only.clone(),
             // An empty list is a valid result; scripts and new users query before the first dead
             // letter exists.
-            (None, [], DlqOperation::List { .. }) => return Ok(json!(DlqListPage::default())),
+            (None, [], DlqOperation::List(_)) => return Ok(json!(DlqListPage::default())),
             (None, [], DlqOperation::Groups) => {
                 return Ok(json!(ExtendedDeadLetterGroups {
                     complete: true,
@@ -200,33 +200,14 @@ impl LocalDlq {
                 let message = "no workflow in this data directory has dead letters";
                 return Err(CommandError::new(ErrorCode::NoSuchWorkflow, message));
             }
-            (
-                None,
-                _,
-                DlqOperation::List {
-                    from,
-                    limit,
-                    closed,
-                },
-            ) => {
-                return Ok(json!(self.list_all(
-                    workflows,
-                    DlqPageRequest {
-                        from: *from,
-                        limit: *limit,
-                        closed: *closed
-                    }
-                )?));
+            (None, _, DlqOperation::List(page)) => {
+                return Ok(json!(self.list_all(workflows, *page)?));
             }
             (None, _, DlqOperation::Groups) => return self.groups(None),
             (None, candidates, _) => return Err(ambiguous_workflow(candidates, operation)),
         };
         match operation {
-            DlqOperation::List {
-                from,
-                limit,
-                closed,
-            } => Ok(json!(self.list(&workflow, *from, *limit, *closed)?)),
+            DlqOperation::List(page) => Ok(json!(self.list(&workflow, *page)?)),
             DlqOperation::Groups => self.groups(Some(workflow)),
             DlqOperation::Show { seq } => self.show(&workflow, *seq),
             DlqOperation::Replay {
@@ -259,14 +240,8 @@ impl LocalDlq {
         }))
     }
 
-    fn list(
-        &self,
-        workflow: &str,
-        from: u64,
-        limit: u64,
-        closed: bool,
-    ) -> Result<DlqListPage, CommandError> {
-        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+    fn list(&self, workflow: &str, request: DlqPageRequest) -> Result<DlqListPage, CommandError> {
+        let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
         let query = DeadLetterQuery {
             node: None,
             sink: None,
@@ -274,8 +249,8 @@ impl LocalDlq {
             message: None,
             origin: None,
             reason: None,
-            closed,
-            from,
+            closed: request.closed,
+            from: request.from,
             // Fetch one extra to find where the next page starts.
             limit: limit.saturating_add(1),
         };
@@ -305,16 +280,12 @@ impl LocalDlq {
     fn list_all(
         &self,
         workflows: Vec<String>,
-        DlqPageRequest {
-            from,
-            limit,
-            closed,
-        }: DlqPageRequest,
+        request: DlqPageRequest,
     ) -> Result<DlqListPage, CommandError> {
         let mut merged = DlqListPage::default();
         for workflow in workflows {
-            let remaining = limit - merged.dead_letters.len() as u64;
-            let mut page = self.list(&workflow, from, remaining, closed)?;
+            let limit = request.limit - merged.dead_letters.len() as u64;
+            let mut page = self.list(&workflow, DlqPageRequest { limit, ..request })?;
             for dead_letter in &mut page.dead_letters {
                 dead_letter.workflow = Some(workflow.clone());
             }

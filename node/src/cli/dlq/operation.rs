@@ -6,10 +6,11 @@ use hermod_api::ErrorCode;
 use hermod_host::error::CommandError;
 
 /// Selects one page of a workflow's dead letters.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct DlqPageRequest {
     /// The first sequence number.
     pub(super) from: u64,
+    /// Maximum number to list.
     pub(super) limit: u64,
     /// Whether to include replayed and discarded dead letters.
     pub(super) closed: bool,
@@ -19,14 +20,7 @@ pub(super) struct DlqPageRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum DlqOperation {
     /// Lists dead letters.
-    List {
-        /// First sequence number.
-        from: u64,
-        /// Maximum number to list.
-        limit: u64,
-        /// Whether to include replayed and discarded dead letters.
-        closed: bool,
-    },
+    List(DlqPageRequest),
     /// Counts open dead letters by cause.
     Groups,
     /// Shows one dead letter with its message.
@@ -56,7 +50,7 @@ impl DlqOperation {
             DlqSelection::Ranges(ranges) => format_ranges(ranges),
         };
         match self {
-            Self::List { .. } => "hermod dlq list".to_owned(),
+            Self::List(_) => "hermod dlq list".to_owned(),
             Self::Groups => "hermod dlq groups".to_owned(),
             Self::Show { seq } => format!("hermod dlq show {seq}"),
             Self::Replay {

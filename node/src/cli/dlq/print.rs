@@ -1,31 +1,41 @@
 //! Prints local dead letters as tables.
 
-use hermod_api::{ErrorCode, platform::extended::ExtendedDeadLetterGroups};
+use hermod_api::platform::extended::ExtendedDeadLetterGroups;
 use hermod_host::{admin::dead_letters::ChangeSummary, console::output, error::CommandError};
 use serde_json::Value;
 
-use super::{operation::DlqOperation, replay_outcome, view::DlqListPage};
+use super::{
+    operation::DlqOperation,
+    replay_outcome,
+    view::{DlqListEntry, DlqListPage, decode},
+};
+
+/// The columns that every list of dead letters has.
+pub(super) const HEADERS: [&str; 9] = [
+    "SEQ",
+    "FIRST FAILED",
+    "LAST FAILED",
+    "STATE",
+    "ORIGIN",
+    "KIND",
+    "ATTEMPTS",
+    "ID",
+    "REASON",
+];
 
 /// Prints the result of an operation.
 pub(super) fn result(operation: &DlqOperation, response: &Value) -> Result<(), CommandError> {
-    let unreadable = |error| {
-        CommandError::new(
-            ErrorCode::Control,
-            format!("cannot parse the response: {error}"),
-        )
-    };
     match operation {
-        DlqOperation::List { .. } => {
-            let list: DlqListPage = serde_json::from_value(response.clone()).map_err(unreadable)?;
+        DlqOperation::List(_) => {
+            let list: DlqListPage = decode(response.clone())?;
             print_list(&list);
         }
         DlqOperation::Groups => {
-            groups(&serde_json::from_value(response.clone()).map_err(unreadable)?);
+            groups(&decode(response.clone())?);
         }
         DlqOperation::Show { .. } => output::json(response),
         DlqOperation::Replay { .. } | DlqOperation::Discard { .. } => {
-            let summary: ChangeSummary =
-                serde_json::from_value(response.clone()).map_err(unreadable)?;
+            let summary: ChangeSummary = decode(response.clone())?;
             let verb = if matches!(operation, DlqOperation::Replay { .. }) {
                 "replayed"
             } else {
@@ -50,37 +60,7 @@ fn print_list(list: &DlqListPage) {
         output::line("no workflow has dead letters");
         return;
     };
-    let rows: Vec<_> = list
-        .dead_letters
-        .iter()
-        .map(|entry| {
-            [
-                entry.seq.to_string(),
-                entry.first_failed.clone(),
-                entry.time.clone(),
-                state(&entry.state, entry.replay_of.is_some()),
-                stored_origin(&entry.origin, &entry.kind),
-                entry.kind.clone(),
-                entry.total_attempts.to_string(),
-                output::truncate(&entry.id, 40),
-                output::truncate(&entry.reason, 80),
-            ]
-        })
-        .collect();
-    output::table(
-        [
-            "SEQ",
-            "FIRST FAILED",
-            "LAST FAILED",
-            "STATE",
-            "ORIGIN",
-            "KIND",
-            "ATTEMPTS",
-            "ID",
-            "REASON",
-        ],
-        &rows,
-    );
+    output::table(HEADERS, list.dead_letters.iter().map(row));
     output::line(format!(
         "open dead letters in workflow `{workflow}`: {}",
         list.open
@@ -89,6 +69,26 @@ fn print_list(list: &DlqListPage) {
         output::line(format!("more results: --from {next}"));
     }
     print_damage(&list.damaged);
+}
+
+fn row(entry: &DlqListEntry) -> [String; 9] {
+    [
+        entry.seq.to_string(),
+        entry.first_failed.clone(),
+        entry.time.clone(),
+        state(&entry.state, entry.replay_of.is_some()),
+        stored_origin(&entry.origin, &entry.kind),
+        entry.kind.clone(),
+        entry.total_attempts.to_string(),
+        output::truncate(&entry.id, 40),
+        output::truncate(&entry.reason, 80),
+    ]
+}
+
+/// Adds a column in front of those in [`HEADERS`].
+pub(super) fn prepend<T: Default>(first: T, rest: [T; 9]) -> [T; 10] {
+    let mut cells = std::iter::once(first).chain(rest);
+    std::array::from_fn(|_| cells.next().unwrap_or_default())
 }
 
 /// Returns the label for a dead letter's state, distinguishing failed replays from new failures.
@@ -101,39 +101,11 @@ pub(super) fn state(state: &str, is_replay: bool) -> String {
 
 /// Prints the dead letters of several workflows, with a count for each.
 fn print_all(list: &DlqListPage) {
-    let rows: Vec<_> = list
+    let rows = list
         .dead_letters
         .iter()
-        .map(|entry| {
-            [
-                entry.workflow.clone().unwrap_or_default(),
-                entry.seq.to_string(),
-                entry.first_failed.clone(),
-                entry.time.clone(),
-                state(&entry.state, entry.replay_of.is_some()),
-                stored_origin(&entry.origin, &entry.kind),
-                entry.kind.clone(),
-                entry.total_attempts.to_string(),
-                output::truncate(&entry.id, 40),
-                output::truncate(&entry.reason, 80),
-            ]
-        })
-        .collect();
-    output::table(
-        [
-            "WORKFLOW",
-            "SEQ",
-            "FIRST FAILED",
-            "LAST FAILED",
-            "STATE",
-            "ORIGIN",
-            "KIND",
-            "ATTEMPTS",
-            "ID",
-            "REASON",
-        ],
-        &rows,
-    );
+        .map(|entry| prepend(entry.workflow.clone().unwrap_or_default(), row(entry)));
+    output::table(prepend("WORKFLOW", HEADERS), rows);
     for count in &list.workflows {
         let more = count.next.map(|next| {
             format!(
@@ -157,25 +129,22 @@ pub(super) fn groups(causes: &ExtendedDeadLetterGroups) {
     let has_several = groups
         .windows(2)
         .any(|pair| matches!(pair, [a, b] if a.workflow != b.workflow));
-    let rows: Vec<_> = groups
-        .iter()
-        .map(|group| {
-            let mut place = origin(&format!("{} {}", group.origin.at, group.origin.id));
-            place = output::truncate(&place, 40);
-            if has_several {
-                place = format!("{}: {place}", group.workflow);
-            }
-            [
-                group.count.to_string(),
-                group.more.again.to_string(),
-                place,
-                group.kind.clone(),
-                hermod_api::rfc3339_ms(group.first_ms as i64),
-                hermod_api::rfc3339_ms(group.last_ms as i64),
-                output::truncate(&group.reason, 120),
-            ]
-        })
-        .collect();
+    let rows = groups.iter().map(|group| {
+        let mut place = origin(&format!("{} {}", group.origin.at, group.origin.id));
+        place = output::truncate(&place, 40);
+        if has_several {
+            place = format!("{}: {place}", group.workflow);
+        }
+        [
+            group.count.to_string(),
+            group.more.again.to_string(),
+            place,
+            group.kind.clone(),
+            hermod_api::rfc3339_ms(group.first_ms as i64),
+            hermod_api::rfc3339_ms(group.last_ms as i64),
+            output::truncate(&group.reason, 120),
+        ]
+    });
     output::table(
         [
             "COUNT",
@@ -186,7 +155,7 @@ pub(super) fn groups(causes: &ExtendedDeadLetterGroups) {
             "LAST FAILED",
             "REASON",
         ],
-        &rows,
+        rows,
     );
     output::line(format!("{} open", causes.total));
     if !causes.complete {

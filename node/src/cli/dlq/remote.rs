@@ -52,23 +52,8 @@ pub(super) fn run(
     let workflows = context.workflows()?;
     let workflow = match (operation, workflows.as_slice()) {
         (_, [only]) => only.clone(),
-        (
-            DlqOperation::List {
-                from,
-                limit,
-                closed,
-            },
-            [_, _, ..],
-        ) => {
-            return context.list_all(
-                &workflows,
-                DlqPageRequest {
-                    from: *from,
-                    limit: *limit,
-                    closed: *closed,
-                },
-                format,
-            );
+        (DlqOperation::List(page), [_, _, ..]) => {
+            return context.list_all(&workflows, *page, format);
         }
         (DlqOperation::Groups, [_, _, ..]) => {
             return print_groups(context, &["dead-letters", "groups"], format);
@@ -76,15 +61,11 @@ pub(super) fn run(
         (_, result) => return Err(ambiguous_workflow(result)),
     };
     match operation {
-        DlqOperation::List {
-            from,
-            limit,
-            closed,
-        } => {
-            let response = context.list(&workflow, *from, *limit, *closed)?;
+        DlqOperation::List(page) => {
+            let response = context.list(&workflow, page.from, page.limit, page.closed)?;
             match format {
                 CliOutputFormat::Json => output::json(&response),
-                CliOutputFormat::Table => print_list(&workflow, *limit, &parse(&response)?),
+                CliOutputFormat::Table => print_list(&workflow, page.limit, &parse(&response)?),
             }
         }
         DlqOperation::Groups => {
@@ -178,24 +159,20 @@ impl RemoteDlq<'_> {
     fn list_all(
         &self,
         workflows: &[String],
-        DlqPageRequest {
-            from,
-            limit,
-            closed,
-        }: DlqPageRequest,
+        request: DlqPageRequest,
         format: CliOutputFormat,
     ) -> Result<(), CommandError> {
         let mut all = DeadLetterPage::default();
         let mut counts = Vec::new();
         for workflow in workflows {
-            let response = self.list(workflow, from, limit, closed)?;
+            let response = self.list(workflow, request.from, request.limit, request.closed)?;
             let page: DeadLetterPage<Value> = parse(&response)?;
             let count = page.total;
             all.total += count;
             counts.push(json!({"workflow": workflow, "total": count}));
             if format == CliOutputFormat::Table {
                 if count > 0 {
-                    print_list(workflow, limit, &parse(&response)?);
+                    print_list(workflow, request.limit, &parse(&response)?);
                 }
                 continue;
             }
@@ -369,8 +346,7 @@ impl RemoteDlq<'_> {
         };
 
         let path = ["workflows", workflow, "dead-letters", job::verb(action)];
-        let request = client.request(Method::POST, &path);
-        let response = request.body(&json!(selection)).send()?.body;
+        let response = client.post_json(&path, selection)?.body;
         let result: DeadLetterActionResult = parse(&response)?;
         let outcome = end
             .filter(|_| result.changed > 0)
@@ -405,29 +381,10 @@ fn ambiguous_node(message: String) -> CommandError {
     CommandError::new(ErrorCode::Configuration, message).with_hint("specify the node with `--node`")
 }
 
-pub(super) fn invalid_response(error: &serde_json::Error) -> CommandError {
-    CommandError::new(
-        ErrorCode::Control,
-        format!("cannot parse the response: {error}"),
-    )
-}
-
 fn print_list(workflow: &str, limit: u64, page: &ExtendedDeadLetterPage) {
-    let rows: Vec<_> = page.data.iter().map(row).collect();
     output::table(
-        [
-            "NODE",
-            "SEQ",
-            "FIRST FAILED",
-            "LAST FAILED",
-            "STATE",
-            "ORIGIN",
-            "KIND",
-            "ATTEMPTS",
-            "ID",
-            "REASON",
-        ],
-        &rows,
+        print::prepend("NODE", print::HEADERS),
+        page.data.iter().map(row),
     );
     output::line(format!(
         "matching dead letters in workflow `{workflow}`: {}",

@@ -1,7 +1,9 @@
 //! Output types for local dead letters.
 
-use hermod_api::{platform::extended::ExtendedDeadLetter, rfc3339_ms};
-use serde::{Deserialize, Serialize};
+use hermod_api::{ErrorCode, platform::extended::ExtendedDeadLetter, rfc3339_ms};
+use hermod_host::error::CommandError;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde_json::Value;
 
 /// A dead letter as shown in a list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,4 +88,12 @@ impl From<&ExtendedDeadLetter> for DlqListEntry {
             reason: dead_letter.reason.clone(),
         }
     }
+}
+
+/// Decodes the result of a local request.
+pub(super) fn decode<T: DeserializeOwned>(response: Value) -> Result<T, CommandError> {
+    serde_json::from_value(response).map_err(|error| {
+        let message = format!("cannot parse the response: {error}");
+        CommandError::new(ErrorCode::Control, message)
+    })
 }

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use hermod_api::ErrorCode;
 use hermod_copy::verify_locally;
 use hermod_host::{
     bundle,
@@ -21,10 +20,7 @@ pub(super) fn run(
     finish: impl FnOnce(&Verification) -> Result<ProcessExit, CommandError>,
 ) -> Result<ProcessExit, CommandError> {
     let Some((_, document)) = bundle::load_validated(&[file.to_owned()])?.pop() else {
-        return Err(CommandError::new(
-            ErrorCode::Document,
-            ErrorCode::Document.title(),
-        ));
+        return Err(bundle::invalid(&[]));
     };
     let plan = document.checked.plan;
     node::block_on(async {

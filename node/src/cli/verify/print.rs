@@ -28,7 +28,7 @@ pub(in crate::cli) fn report(verification: &Verification) {
         let headers = [
             "TABLE", "SINK", "OUTCOME", "ROWS", "CHANGED", "MISSING", "EXTRA", "REPAIRED",
         ];
-        output::table(headers, &rows);
+        output::table(headers, rows);
     }
     for table in &verification.tables {
         let lines = details(table);

@@ -67,8 +67,8 @@ pub(super) fn run(
             }));
         }
         CliOutputFormat::Table => {
-            let rows: Vec<_> = records.iter().map(|record| row(stream, record)).collect();
-            output::table(["SEQ", "BYTES", "KEY", "RECORD"], &rows);
+            let rows = records.iter().map(|record| row(stream, record));
+            output::table(["SEQ", "BYTES", "KEY", "RECORD"], rows);
         }
     }
     let details = lost.iter().map(|(from, until)| ErrorDetail {

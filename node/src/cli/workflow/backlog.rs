@@ -81,19 +81,15 @@ impl WorkflowSkipArgs {
         let sink = &self.sink;
         let status: ExtendedWorkflowStatus = client.get(&["workflows", id, "status"])?.parse()?;
         let until = status.next.unwrap_or(0);
-        let action = WorkflowAction {
-            workflow: id,
-            name: "skip",
-            sinks: std::slice::from_ref(sink),
-        };
+        let action = WorkflowAction::new(id, "skip", std::slice::from_ref(sink));
         if !self.preview.show(client_args, client, &action)? {
             return Ok(());
         }
 
-        client
-            .request(Method::POST, &["workflows", id, "sinks", sink, "skip"])
-            .body(&SkipBacklogRequest { until })
-            .send()?;
+        client.post_json(
+            &["workflows", id, "sinks", sink, "skip"],
+            &SkipBacklogRequest { until },
+        )?;
         client_args.print(&json!({"id": id, "sink": sink, "until": until}), |_| {
             output::line(format!("sink `{sink}` continues with message {until}"));
         });
@@ -144,18 +140,11 @@ impl WorkflowResendArgs {
             client.post(&["workflows", id, "resend-job", "cancel"])?
         } else {
             let job = self.job(client)?;
-            if !self.preview.show(
-                client_args,
-                client,
-                &WorkflowAction {
-                    workflow: id,
-                    name: "resend",
-                    sinks: &self.sinks,
-                },
-            )? {
+            let action = WorkflowAction::new(id, "resend", &self.sinks);
+            if !self.preview.show(client_args, client, &action)? {
                 return Ok(());
             }
-            client.request(Method::POST, &path).body(&job).send()?
+            client.post_json(&path, &job)?
         };
 
         client_args.print_as(&response.body, |status: &ResendStatus| {
@@ -230,15 +219,8 @@ impl ApplyToBacklogArgs {
         client: &ApiClient,
     ) -> Result<(), CommandError> {
         let id = self.workflow.id.as_str();
-        if self.preview.show(
-            client_args,
-            client,
-            &WorkflowAction {
-                workflow: id,
-                name: "apply_to_backlog",
-                sinks: &[],
-            },
-        )? {
+        let action = WorkflowAction::new(id, "apply_to_backlog", &[]);
+        if self.preview.show(client_args, client, &action)? {
             let response = client.post(&["workflows", id, "apply-to-backlog"])?;
             client_args.print_as(&response.body, |saved: &WorkflowView<Value>| {
                 output::line(format!(

@@ -279,11 +279,7 @@ enum WorkflowFinding {
 
 impl WorkflowFinding {
     fn saved(problem: DocumentDiagnostic) -> Self {
-        let severity = if problem.warning {
-            FileFindingSeverity::Warning
-        } else {
-            FileFindingSeverity::Error
-        };
+        let severity = FileFindingSeverity::new(problem.warning);
         Self::Saved {
             pointer: problem.pointer,
             message: problem.message,

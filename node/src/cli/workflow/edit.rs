@@ -12,7 +12,7 @@ pub(in crate::cli) struct SinkOrderArgs {
     /// Discard the messages that wait for a removed sink or stateful step (repeatable)
     #[arg(long, value_name = "SINK")]
     discard_backlog: Vec<String>,
-    /// Hand the backlog and dead letters of a removed sink to a new one (repeatable)
+    /// Move a removed sink's backlog and dead letters to a new sink (repeatable)
     #[arg(long, value_name = "OLD=NEW", value_parser = check_pair)]
     rename_sink: Vec<String>,
 }

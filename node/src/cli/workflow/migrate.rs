@@ -20,7 +20,6 @@ use hermod_model::{
     operations::{MigrateRequest, MigrationTarget, WorkflowState},
     resources::{WorkflowVersionView, WorkflowView},
 };
-use reqwest::Method;
 use serde_json::{Value, from_value};
 
 use super::{ClientArgs, WorkflowIdArg};
@@ -56,13 +55,10 @@ impl WorkflowMigrateArgs {
     ) -> Result<(), CommandError> {
         let id = &self.named.id;
         let buffer = self.buffer.as_str();
-        let request = client.request(Method::POST, &["workflows", id, "migrate"]);
-        let saved = request
-            .body(&MigrateRequest {
-                buffer: self.buffer,
-            })
-            .send()?
-            .body;
+        let body = MigrateRequest {
+            buffer: self.buffer,
+        };
+        let saved = client.post_json(&["workflows", id, "migrate"], &body)?.body;
         let workflow = self.wait(client, saved)?;
         client_args.print_as(&workflow, |workflow: &WorkflowView| {
             let status = workflow.status.as_ref().map(|view| &view.status);

@@ -22,11 +22,11 @@ pub(in crate::cli) struct PreviewArgs {
 
 /// An action on a workflow.
 pub(in crate::cli) struct WorkflowAction<'a> {
-    pub(in crate::cli) workflow: &'a str,
+    workflow: &'a str,
     /// Its name in the API.
-    pub(in crate::cli) name: &'a str,
+    name: &'a str,
     /// The sinks that it concerns, if not all.
-    pub(in crate::cli) sinks: &'a [String],
+    sinks: &'a [String],
 }
 
 impl PreviewArgs {
@@ -64,7 +64,15 @@ impl PreviewArgs {
     }
 }
 
-impl WorkflowAction<'_> {
+impl<'a> WorkflowAction<'a> {
+    pub(in crate::cli) fn new(workflow: &'a str, name: &'a str, sinks: &'a [String]) -> Self {
+        Self {
+            workflow,
+            name,
+            sinks,
+        }
+    }
+
     fn preview(&self, client: &ApiClient) -> Result<Value, CommandError> {
         let only_sink = self.sinks.first().filter(|_| self.sinks.len() == 1);
         let response = client

@@ -7,7 +7,6 @@ use hermod_model::operations::{
     DeadLetterBlockingRequest, Remedy, TargetLossDecision, TargetLossRequest,
     extended::{ExtendedSinkState, ExtendedWorkflowStatus},
 };
-use reqwest::Method;
 use serde_json::json;
 
 use super::{
@@ -51,18 +50,12 @@ impl AcceptGapArgs {
         client: &ApiClient,
     ) -> Result<(), CommandError> {
         let id = self.named.id.as_str();
-        let action = WorkflowAction {
-            workflow: id,
-            name: "accept_gap",
-            sinks: &[],
-        };
+        let action = WorkflowAction::new(id, "accept_gap", &[]);
         if !self.preview.show(client_args, client, &action)? {
             return Ok(());
         }
 
-        client
-            .request(Method::POST, &["workflows", id, "accept-gap"])
-            .send()?;
+        client.post(&["workflows", id, "accept-gap"])?;
         client_args.print(&json!({"id": id, "requested": true}), |_| {
             output::line(format!(
                 "the workflow goes on within seconds; see `hermod workflow tables {id}`"
@@ -100,10 +93,7 @@ impl SinkRemedyArgs {
             return Ok(());
         }
 
-        client
-            .request(Method::POST, &["workflows", id, "sinks", sink, route])
-            .body(&request)
-            .send()?;
+        client.post_json(&["workflows", id, "sinks", sink, route], &request)?;
         self.confirm(
             client_args,
             &format!("the target of sink `{sink}` {result}"),
@@ -117,11 +107,7 @@ impl SinkRemedyArgs {
         client: &ApiClient,
         name: &str,
     ) -> Result<bool, CommandError> {
-        let action = WorkflowAction {
-            workflow: &self.named.id,
-            name,
-            sinks: std::slice::from_ref(&self.sink),
-        };
+        let action = WorkflowAction::new(&self.named.id, name, std::slice::from_ref(&self.sink));
         self.preview.show(client_args, client, &action)
     }
 
@@ -145,13 +131,7 @@ impl UnblockArgs {
         let sink = self.remedy.sink.as_str();
         let mut request = DeadLetterBlockingRequest::default();
         request.seq = self.seq;
-        client
-            .request(
-                Method::POST,
-                &["workflows", id, "sinks", sink, "dead-letter"],
-            )
-            .body(&request)
-            .send()?;
+        client.post_json(&["workflows", id, "sinks", sink, "dead-letter"], &request)?;
         self.remedy.confirm(
             client_args,
             &format!("the message that blocks sink `{sink}` goes to the dead-letter queue; see `hermod dlq list {id}`"),

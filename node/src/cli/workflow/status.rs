@@ -231,25 +231,22 @@ pub(super) fn full_cell(text: Option<&str>) -> String {
 }
 
 fn print_all(statuses: &[ShownStatus], format_reason: fn(&WorkflowStatusView) -> String) {
-    let rows: Vec<_> = statuses
-        .iter()
-        .map(|ShownStatus { state, view }| {
-            let status = &view.status;
-            [
-                cell(&status.workflow),
-                state_label(state.as_deref().or(Some("never ran"))),
-                cell(&status.node),
-                cell(&status.version),
-                cell(&view.buffer.as_ref().map(buffer_label)),
-                cell(&status.buffered),
-                cell(&status.dead_letters),
-                lag::health_cell(view),
-                cell(&status.lag().map(|lag| lag::duration(lag.age_ms))),
-                format_reason(view),
-            ]
-        })
-        .collect();
-    output::table(HEADERS, &rows);
+    let rows = statuses.iter().map(|ShownStatus { state, view }| {
+        let status = &view.status;
+        [
+            cell(&status.workflow),
+            state_label(state.as_deref().or(Some("never ran"))),
+            cell(&status.node),
+            cell(&status.version),
+            cell(&view.buffer.as_ref().map(buffer_label)),
+            cell(&status.buffered),
+            cell(&status.dead_letters),
+            lag::health_cell(view),
+            cell(&status.lag().map(|lag| lag::duration(lag.age_ms))),
+            format_reason(view),
+        ]
+    });
+    output::table(HEADERS, rows);
 }
 
 fn buffer_label(buffer: &WorkflowBufferView) -> String {
@@ -336,34 +333,31 @@ fn print_source(source: &ExtendedSourceState) {
         full_cell(Some(&trouble.blocked)),
     ];
     output::line("");
-    output::table(["SOURCE", "TYPE", "ERROR KIND", "BLOCKED"], &[row]);
+    output::table(["SOURCE", "TYPE", "ERROR KIND", "BLOCKED"], [row]);
 }
 
 fn print_sinks(sinks: &[ExtendedSinkState]) {
     if sinks.is_empty() {
         return;
     }
-    let rows: Vec<_> = sinks
-        .iter()
-        .map(|sink| {
-            let backlog = match sink.more.held {
-                Some(held @ 1..) => format!("{} ({held} held)", sink.backlog),
-                _ => sink.backlog.to_string(),
-            };
-            [
-                full_cell(Some(&sink.id)),
-                cell(&sink.kind),
-                backlog,
-                cell(&sink.lagging),
-                cell(&error_kind_label(sink.more.error_kind.as_deref())),
-                full_cell(
-                    sink.trouble
-                        .as_ref()
-                        .map(|trouble| trouble.blocked.as_str()),
-                ),
-            ]
-        })
-        .collect();
+    let rows = sinks.iter().map(|sink| {
+        let backlog = match sink.more.held {
+            Some(held @ 1..) => format!("{} ({held} held)", sink.backlog),
+            _ => sink.backlog.to_string(),
+        };
+        [
+            full_cell(Some(&sink.id)),
+            cell(&sink.kind),
+            backlog,
+            cell(&sink.lagging),
+            cell(&error_kind_label(sink.more.error_kind.as_deref())),
+            full_cell(
+                sink.trouble
+                    .as_ref()
+                    .map(|trouble| trouble.blocked.as_str()),
+            ),
+        ]
+    });
     output::line("");
     output::table(
         [
@@ -374,7 +368,7 @@ fn print_sinks(sinks: &[ExtendedSinkState]) {
             "ERROR KIND",
             "BLOCKED",
         ],
-        &rows,
+        rows,
     );
     print_operators(sinks);
 }
@@ -405,7 +399,7 @@ fn print_operators(sinks: &[ExtendedSinkState]) {
         .collect();
     if !rows.is_empty() {
         output::line("");
-        output::table(["STEP", "WATERMARK", "LATE EVENTS", "STATE BYTES"], &rows);
+        output::table(["STEP", "WATERMARK", "LATE EVENTS", "STATE BYTES"], rows);
     }
 }
 

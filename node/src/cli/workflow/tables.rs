@@ -52,7 +52,7 @@ pub(super) struct WorkflowTablesArgs {
     /// Only tables that have diverged
     #[arg(long)]
     diverged: bool,
-    /// First clear the divergence of a table that you have repaired yourself (repeatable)
+    /// First clear the diverged status of a table you repaired yourself (repeatable)
     #[arg(long, value_name = "TABLE")]
     mark_repaired: Vec<String>,
 }
@@ -65,12 +65,12 @@ impl WorkflowTablesArgs {
     ) -> Result<(), CommandError> {
         let id = self.named.id.as_str();
         if !self.mark_repaired.is_empty() {
-            client
-                .request(Method::POST, &["workflows", id, "tables", "mark-repaired"])
-                .body(&MarkRepairedRequest {
+            client.post_json(
+                &["workflows", id, "tables", "mark-repaired"],
+                &MarkRepairedRequest {
                     tables: self.mark_repaired.clone(),
-                })
-                .send()?;
+                },
+            )?;
         }
         let (mut response, mut tables) = (Value::Null, Vec::new());
         for page in 1_usize.. {
@@ -112,24 +112,17 @@ impl WorkflowSnapshotArgs {
         client: &ApiClient,
     ) -> Result<(), CommandError> {
         let id = self.named.id.as_str();
-        if !self.preview.show(
-            client_args,
-            client,
-            &WorkflowAction {
-                workflow: id,
-                name: "snapshot",
-                sinks: &[],
-            },
-        )? {
+        let action = WorkflowAction::new(id, "snapshot", &[]);
+        if !self.preview.show(client_args, client, &action)? {
             return Ok(());
         }
 
-        client
-            .request(Method::POST, &["workflows", id, "snapshot"])
-            .body(&SnapshotRequest {
+        client.post_json(
+            &["workflows", id, "snapshot"],
+            &SnapshotRequest {
                 tables: self.tables.clone(),
-            })
-            .send()?;
+            },
+        )?;
         client_args.print(&json!({"id": id, "tables": self.tables}), |_| {
             let tables = if self.tables.is_empty() {
                 "all tables".to_owned()
@@ -171,8 +164,8 @@ pub(super) fn print(id: &str, page: &TablePage) {
         live: is_live,
         ..
     } = page;
-    let rows: Vec<_> = tables.iter().map(|table| row(table, *is_live)).collect();
-    output::table(HEADERS, &rows);
+    let rows = tables.iter().map(|table| row(table, *is_live));
+    output::table(HEADERS, rows);
     if *total > tables.len() {
         output::line(format!(
             "{} of {total} tables; run `hermod workflow tables {id}` to see all",

@@ -14,7 +14,6 @@ use hermod_host::{
     error::{CommandError, ErrorDetail},
 };
 use hermod_model::operations::{WaitProgress, WaitRequest, WaitState};
-use reqwest::Method;
 use serde_json::json;
 
 use super::{ClientArgs, WorkflowIdArg, migrate::parse_timeout};
@@ -41,12 +40,12 @@ impl WorkflowWaitArgs {
         let started = Instant::now();
         let mut previous = WaitProgress::new(WaitState::Waiting, Vec::new());
         loop {
-            let response = client
-                .request(Method::POST, &["workflows", id, "wait"])
-                .body(&WaitRequest {
+            let response = client.post_json(
+                &["workflows", id, "wait"],
+                &WaitRequest {
                     wait_id: previous.wait_id.clone(),
-                })
-                .send()?;
+                },
+            )?;
             let progress: WaitProgress = response.parse()?;
 
             match progress.state {

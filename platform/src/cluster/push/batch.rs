@@ -3,13 +3,15 @@
 
 use std::{
     collections::{HashMap, VecDeque, hash_map::Entry},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
 use hermod_api::{ForwardOutcome, ForwardedRequest};
 use hermod_engine::TaskGroup;
 use tokio::sync::oneshot;
+
+use crate::base::mutex::lock;
 
 /// Maximum number of requests in a batch (I9).
 const REQUESTS_MAX: usize = 64;
@@ -117,10 +119,6 @@ async fn flush<F: Future<Output = Vec<ForwardOutcome>>>(
         // The client may have disconnected.
         drop(reply.send(outcome));
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -15,7 +15,6 @@ use std::{
     time::Duration,
 };
 
-use hermod_api::ErrorCode;
 use hermod_host::{
     data_dir::{self, file_failure},
     error::CommandError,
@@ -31,7 +30,10 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::{FILE, SETTING, fetch_from_members};
-use crate::{base::node_id::hex, metadata::NodeMetadata};
+use crate::{
+    base::{error::store_failure, node_id::hex},
+    metadata::NodeMetadata,
+};
 
 /// Key prefix of the members' reports; the node ID follows.
 const REPORT_PREFIX: &str = ".store-key-reports/";
@@ -74,10 +76,6 @@ struct MemberReport {
     error: Option<String>,
 }
 
-fn failure(error: impl std::fmt::Display) -> CommandError {
-    CommandError::new(ErrorCode::Store, error)
-}
-
 pub(in crate::metadata) fn setting_key() -> ObjectKey {
     ObjectKey::new(ObjectKind::Setting, SETTING)
 }
@@ -89,7 +87,7 @@ fn report_key(node: u64) -> ObjectKey {
 impl KeyRecord {
     pub(in crate::metadata) fn read(object: &StoreObject) -> Result<Self, CommandError> {
         serde_json::from_slice(&object.document).map_err(|_| {
-            failure("cannot determine which key encrypts the store's secrets: the `.store-key` setting is corrupt")
+            store_failure("cannot determine which key encrypts the store's secrets: the `.store-key` setting is corrupt")
         })
     }
 
@@ -98,8 +96,8 @@ impl KeyRecord {
         consistency: ReadConsistency,
     ) -> Result<(Self, Revision), CommandError> {
         let object = registry.store().get(&setting_key(), consistency).await;
-        let object = object.map_err(failure)?;
-        let object = object.ok_or_else(|| failure("the store has no encryption key yet"))?;
+        let object = object.map_err(store_failure)?;
+        let object = object.ok_or_else(|| store_failure("the store has no encryption key yet"))?;
         Ok((Self::read(&object)?, object.version))
     }
 
@@ -112,7 +110,7 @@ impl KeyRecord {
         let (precondition, document) = (ObjectPrecondition::Version(read_at), json!(self));
         let transaction =
             StoreTransaction::new().put(setting_key(), precondition, document.to_string());
-        registry.commit(transaction).await.map_err(failure)
+        registry.commit(transaction).await.map_err(store_failure)
     }
 
     /// Returns whether a key is one that the store used to have.
@@ -129,8 +127,9 @@ impl KeyRecord {
         let mut keys = Vec::new();
         for previous in &self.previous {
             let bytes = current.open(SETTING, &previous.key);
-            let bytes = bytes.map_err(|error| failure(format!("a previous store key {error}")))?;
-            keys.push(StoreKey::from_bytes(&bytes).map_err(failure)?);
+            let bytes =
+                bytes.map_err(|error| store_failure(format!("a previous store key {error}")))?;
+            keys.push(StoreKey::from_bytes(&bytes).map_err(store_failure)?);
         }
         let first = keys.first().unwrap_or(current).clone();
         for key in &keys {
@@ -159,7 +158,7 @@ fn save_next(key: &StoreKey, path: &Path) -> Result<(), CommandError> {
     let next = next_path(path);
     match fs::remove_file(&next) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(file_failure(&next, &error)),
-        _ => key.save(&next).map_err(failure),
+        _ => key.save(&next).map_err(store_failure),
     }
 }
 
@@ -249,7 +248,7 @@ impl RotationFollower {
     /// Returns the key with a fingerprint, which from then on decrypts on this node.
     async fn obtain(&self, fingerprint: &str) -> Result<StoreKey, CommandError> {
         if self.is_configured {
-            return Err(failure(
+            return Err(store_failure(
                 "its key is set with `store_key`, which it cannot change; save the key as \
                  `store.key` in its data directory, and restart it without that setting",
             ));
@@ -259,7 +258,7 @@ impl RotationFollower {
             Some(key) => key,
             None => fetch_from_members(&self.raft, &*self.channel, fingerprint)
                 .await
-                .ok_or_else(|| failure("no member returned the key"))?,
+                .ok_or_else(|| store_failure("no member returned the key"))?,
         };
         self.key.accept(&key);
         Ok(key)
@@ -281,7 +280,7 @@ pub(crate) async fn rotate(
 ) -> Result<usize, CommandError> {
     let (mut record, revision) = KeyRecord::load(registry, ReadConsistency::Latest).await?;
     let old = key.find(&record.fingerprint);
-    let old = old.ok_or_else(|| failure("another rotation is in progress"))?;
+    let old = old.ok_or_else(|| store_failure("another rotation is in progress"))?;
     // Nothing may still depend on the key that this rotation forgets.
     if !record.previous.is_empty() {
         wait_for_members(raft, registry, |report| {
@@ -290,7 +289,7 @@ pub(crate) async fn rotate(
         .await?;
         reencrypt(registry, key, &old).await?;
     }
-    let new = StoreKey::generate().map_err(failure)?;
+    let new = StoreKey::generate().map_err(store_failure)?;
     key.accept(&new);
     record.next = Some(new.fingerprint());
     let revision = record.save(registry, revision).await?;
@@ -299,7 +298,7 @@ pub(crate) async fn rotate(
     if let Err(error) = distributed {
         // An announcement that stays behind is harmless, and the next rotation replaces it.
         drop(record.save(registry, revision).await);
-        return Err(failure(format!(
+        return Err(store_failure(format!(
             "{}; the key was not changed",
             error.message
         )));
@@ -310,7 +309,7 @@ pub(crate) async fn rotate(
     for key in previous {
         record.previous.push(PreviousKey {
             fingerprint: key.fingerprint(),
-            key: new.encrypt(SETTING, key.expose()).map_err(failure)?,
+            key: new.encrypt(SETTING, key.expose()).map_err(store_failure)?,
         });
     }
     record.fingerprint = new.fingerprint();
@@ -323,7 +322,7 @@ pub(crate) async fn rotate(
         reencrypt(registry, key, &new).await
     };
     finish.await.map_err(|error| {
-        failure(format!(
+        store_failure(format!(
             "{}; the key was changed, but some secrets still use the previous one, so run the \
              command again",
             error.message
@@ -343,7 +342,7 @@ async fn wait_for_members(
         for member in raft.status().members {
             let (store, key) = (registry.store(), report_key(member.id));
             let object = store.get(&key, ReadConsistency::Local).await;
-            let report = object.map_err(failure)?;
+            let report = object.map_err(store_failure)?;
             let report = report.and_then(|object| serde_json::from_slice(&object.document).ok());
             let report: MemberReport = report.unwrap_or_default();
             if !is_done(&report) {
@@ -356,7 +355,7 @@ async fn wait_for_members(
             return Ok(());
         }
         if Instant::now() >= deadline {
-            return Err(failure(problems.join("; ")));
+            return Err(store_failure(problems.join("; ")));
         }
         sleep(POLL_INTERVAL).await;
     }
@@ -370,14 +369,14 @@ async fn reencrypt(
 ) -> Result<usize, CommandError> {
     let mut total = 0;
     for _ in 0..ATTEMPTS_MAX {
-        let state = registry.store().copy().await.map_err(failure)?;
+        let state = registry.store().copy().await.map_err(store_failure)?;
         // The new key is complete once it decrypts as many secrets as all keys together.
         let (mut all, mut done) = (
             StoreArchive::new("", state.clone()),
             StoreArchive::new("", state.clone()),
         );
-        let (readable, _) = all.rekey(keys, new).map_err(failure)?;
-        let (current, _) = done.rekey(new, new).map_err(failure)?;
+        let (readable, _) = all.rekey(keys, new).map_err(store_failure)?;
+        let (current, _) = done.rekey(new, new).map_err(store_failure)?;
         if readable == current {
             return Ok(total);
         }
@@ -388,11 +387,11 @@ async fn reencrypt(
             match registry.commit(put).await {
                 // The next attempt sees the concurrent change.
                 Ok(_) | Err(RegistryError::Conflict { .. }) => {}
-                Err(error) => return Err(failure(error)),
+                Err(error) => return Err(store_failure(error)),
             }
         }
     }
-    Err(failure("the secrets keep changing"))
+    Err(store_failure("the secrets keep changing"))
 }
 
 /// Returns the objects of `after` whose documents differ from those in `before`.

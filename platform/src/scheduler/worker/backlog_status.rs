@@ -3,18 +3,18 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
 use hermod_api::platform::{ConnectorOutageStatus, extended::ExtendedWorkflowStatus};
-use hermod_storage::ObjectKind;
 use prometheus::IntGaugeVec;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::moved_backlog;
 use crate::{
+    base::mutex::lock,
     context::PlatformContext,
     scheduler::{
         backlogs,
@@ -172,22 +172,6 @@ async fn count_stranded(context: &PlatformContext) -> Option<HashMap<String, Str
     let running = context.engine.workflows().into_iter();
     let running = running.map(|workflow| (workflow.id().to_string(), StrandedCounts::new()));
     let mut stranded: HashMap<_, _> = running.collect();
-    for backlog in backlogs::all(context).await.ok()? {
-        let messages = backlog.messages.unwrap_or(0);
-        if !backlog.stranded || backlog.barred || messages == 0 {
-            continue;
-        }
-        let workflow = context
-            .registry()
-            .find(ObjectKind::Workflow, &backlog.workflow);
-        if matches!(workflow.await, Ok(Some(workflow)) if workflow.is("active")) {
-            let counts = stranded.entry(backlog.workflow).or_default();
-            *counts.entry(backlog.node).or_default() += messages;
-        }
-    }
+    stranded.extend(backlogs::stranded_messages(context).await.ok()?);
     Some(stranded)
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 use crate::{
     base::{
         duration::CoarseDuration,
+        error::store_failure,
         worker_record::{LAST_SEEN, UP_SINCE, worker_lease},
     },
     context::PlatformContext,
@@ -54,7 +55,7 @@ impl WorkerIdHolder {
 fn ignore_unavailable(error: StoreError) -> Result<(), CommandError> {
     match error.kind() {
         StoreErrorKind::Unavailable | StoreErrorKind::Unknown => Ok(()),
-        _ => Err(CommandError::new(ErrorCode::Store, error)),
+        _ => Err(store_failure(error)),
     }
 }
 
@@ -96,7 +97,7 @@ impl WorkerIdClaim {
                     }
                 }
                 Err(registry::RegistryError::Store(error)) => ignore_unavailable(error)?,
-                Err(error) => return Err(CommandError::new(ErrorCode::Store, error)),
+                Err(error) => return Err(store_failure(error)),
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }

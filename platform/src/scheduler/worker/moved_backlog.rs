@@ -4,8 +4,7 @@
 //! be shown as stranded, and a later file buffer would wait for them.
 
 use hermod_storage::{
-    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreTransaction,
-    registry::RegistryError,
+    ObjectKey, ObjectKind, ObjectPrecondition, StoreTransaction, registry::RegistryError,
 };
 use serde_json::json;
 
@@ -25,7 +24,7 @@ pub(super) async fn forget(
         let unchanged = ObjectPrecondition::Version(object.version);
         let mut transaction = StoreTransaction::new().delete(object.key, unchanged);
         let report_key = ObjectKey::new(ObjectKind::Backlog, record.node);
-        let report = context.store().get(&report_key, ReadConsistency::Local);
+        let report = context.local_object(&report_key);
         if let Some(report) = report.await?
             && let Ok(mut disk) = serde_json::from_slice::<ReportedDisk>(&report.document)
         {

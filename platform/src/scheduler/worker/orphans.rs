@@ -136,10 +136,7 @@ impl OrphanDrainer {
             };
             let bundle = registry.bundle_of(&entity.document).await;
             let lost_marker = lost_marker_key(id, &drain.stream);
-            let lost_marker = context
-                .store()
-                .get(&lost_marker, ReadConsistency::Local)
-                .await;
+            let lost_marker = context.local_object(&lost_marker).await;
             if bundle.is_ok_and(|bundle| {
                 BundleRef::from(&bundle).sinks_section()
                     != BundleRef::from(&drain.bundle).sinks_section()

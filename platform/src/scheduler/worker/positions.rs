@@ -2,7 +2,7 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use async_trait::async_trait;
@@ -20,11 +20,11 @@ use tokio::sync::oneshot;
 
 use super::backlog_status::BacklogStatus;
 use crate::{
+    base::mutex::lock,
     cluster::checkpoint::StoredSourceCheckpoint,
     context::{PlatformContext, workflow_lease_name},
     documents::compatibility::CONNECTORS,
-    scheduler::handover,
-    scheduler::stored_tables,
+    scheduler::{handover, stored_tables},
 };
 
 /// Maximum bytes of operator state per submission. The first checkpoint may exceed it.
@@ -48,7 +48,7 @@ impl PendingCheckpoints {
         limit: usize,
         operations: &mut Vec<StoreOperation>,
     ) -> Vec<(ObjectKey, StoredSourceCheckpoint)> {
-        let pending = self.lock();
+        let pending = lock(&self.pending);
         let (mut batch, mut bytes) = (Vec::new(), 0);
         for (key, pending) in pending.iter().take(limit) {
             let state_bytes = pending
@@ -96,7 +96,7 @@ impl PendingCheckpoints {
                 return;
             }
         };
-        let mut checkpoints = self.lock();
+        let mut checkpoints = lock(&self.pending);
         // If a newer checkpoint arrived meanwhile, it is sent next and the waiters keep waiting.
         if let Some(pending) = checkpoints.get(key)
             && pending.checkpoint == *sent
@@ -107,10 +107,6 @@ impl PendingCheckpoints {
                 drop(waiter.send(result.clone()));
             }
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<ObjectKey, PendingCheckpoint>> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -162,7 +158,7 @@ impl StoreReplica {
     async fn save_checkpoint(&self, checkpoint: StoredSourceCheckpoint) -> Result<(), OwnerFenced> {
         let (waiter, stored) = oneshot::channel();
         {
-            let mut checkpoints = self.positions.lock();
+            let mut checkpoints = lock(&self.positions.pending);
             let pending =
                 checkpoints
                     .entry(self.key.clone())

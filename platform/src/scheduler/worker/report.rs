@@ -4,7 +4,7 @@
 use std::{
     collections::{BTreeMap, HashMap},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -32,6 +32,7 @@ use super::{
     state::OwnedWorkflow,
 };
 use crate::{
+    base::mutex::lock,
     cluster::{
         checkpoint::checkpoint_key,
         disk_reports::{ReportedBacklog, ReportedDisk},
@@ -94,7 +95,7 @@ struct RunningRevision {
 }
 
 /// Collects the worker's reports and sends them to the store.
-pub(super) struct WorkerReporter {
+pub(crate) struct WorkerReporter {
     context: Arc<PlatformContext>,
     positions: Arc<PendingCheckpoints>,
     backlogs: Arc<BacklogStatus>,
@@ -263,7 +264,7 @@ impl WorkerReporter {
     }
 
     /// Returns the current statuses of this node's workflows.
-    pub(super) fn statuses(&self) -> Vec<ExtendedWorkflowStatus> {
+    pub(crate) fn statuses(&self) -> Vec<ExtendedWorkflowStatus> {
         let running = lock(&self.running).clone();
         let workflows = self.context.engine.workflows().into_iter();
         let live = workflows.filter_map(|workflow| {
@@ -281,7 +282,7 @@ impl WorkerReporter {
     }
 
     /// Returns an ongoing event for each workflow that cannot run on this node.
-    pub(super) fn failures(&self, now_ms: u64) -> Vec<HistoryEvent> {
+    pub(crate) fn failures(&self, now_ms: u64) -> Vec<HistoryEvent> {
         let failure = |workflow: &str, reason: Option<String>, cause: Option<ErrorCause>| {
             let mut event = HistoryEvent::since(now_ms, HistoryEventKind::WorkflowFailed)
                 .of(workflow)
@@ -309,7 +310,7 @@ impl WorkerReporter {
     }
 
     /// Returns the status of one of this node's workflows, including step and edge counters.
-    pub(super) fn status(&self, workflow: &str) -> Option<ExtendedWorkflowStatus> {
+    pub(crate) fn status(&self, workflow: &str) -> Option<ExtendedWorkflowStatus> {
         let running = lock(&self.running).get(workflow).cloned();
         if let Some(running) = running
             && let Some(workflow) = self.context.engine.workflow(workflow)
@@ -633,7 +634,3 @@ fn is_rejected(result: &OperationOutcome, what: &str) -> bool {
 
 /// Maximum number of streams per report (I9).
 const STREAMS_MAX: usize = 2000;
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

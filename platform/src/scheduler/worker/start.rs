@@ -197,7 +197,7 @@ impl WorkflowStarter {
     /// Returns whether the store still has the revision of the workflow that is being started.
     async fn is_current(&self, id: &str, desired: &DesiredWorkflow) -> bool {
         let key = ObjectKey::new(ObjectKind::Workflow, id);
-        let stored = self.context.store().get(&key, ReadConsistency::Local).await;
+        let stored = self.context.local_object(&key).await;
         matches!(stored, Ok(Some(stored)) if stored.version == desired.revision.revision)
     }
 
@@ -293,7 +293,9 @@ impl WorkflowStarter {
             BundleRef::default_to_cluster_buffer(&mut bundle);
         }
         let (validated, unknown_keys) = catalog::check_with_unknown_keys(&bundle);
-        let plan = validated.map_err(|problems| format_errors(&problems))?.plan;
+        let plan = validated
+            .map_err(|problems| catalog::describe_errors(&problems))?
+            .plan;
         let epoch = acquired.grant.epoch;
         let checkpoint = self.checkpoint(id, &plan.source.id, epoch).await?;
         source_resources::record(context, &plan, &encrypted, checkpoint.generation).await?;
@@ -302,14 +304,9 @@ impl WorkflowStarter {
         let operator_state = checkpoint.operator_state().map_err(unreadable)?;
         let tables = stored_tables::load(context, id).await;
         let tables = tables.map_err(|reason| format!("cannot read its table status: {reason}"))?;
-        let mut replica = self.reporter.replica(
-            id,
-            &plan.source,
-            operator_state,
-            tables,
-            checkpoint.generation,
-            epoch,
-        );
+        let generation = checkpoint.generation;
+        let mut replica =
+            (self.reporter).replica(id, &plan.source, operator_state, tables, generation, epoch);
         replica.has_source_ended = desired.revision.kind == RunKind::FollowUp;
         replica.group = desired.group.as_ref().map(|group| group.handle.clone());
         let ownership = WorkflowOwnership {
@@ -317,7 +314,7 @@ impl WorkflowStarter {
             epoch,
             since: acquired.grant.since,
             position: checkpoint.position().map_err(unreadable)?,
-            generation: checkpoint.generation,
+            generation,
             replica: Arc::new(replica),
         };
         self.give_orders(&plan, desired, fallback.as_ref()).await;
@@ -549,10 +546,8 @@ impl WorkflowStarter {
         }
         let initial = StoredSourceCheckpoint {
             generation: epoch,
-            position: None,
-            newest_position: None,
-            operator_state: None,
             epoch,
+            ..StoredSourceCheckpoint::default()
         };
         self.save_initial(id, key, &initial).await?;
         Ok(initial)
@@ -579,12 +574,4 @@ impl WorkflowStarter {
             )),
         }
     }
-}
-
-fn format_errors(problems: &[hermod_api::platform::DocumentDiagnostic]) -> String {
-    let problems = problems.iter().filter(|problem| !problem.warning);
-    let lines: Vec<_> = problems
-        .map(|problem| format!("{}: {}", problem.pointer, problem.message))
-        .collect();
-    lines.join("; ")
 }

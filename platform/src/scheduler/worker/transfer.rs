@@ -112,9 +112,7 @@ async fn transfer_all(
 }
 
 async fn send_keys(context: &PlatformContext, workflow: &str) -> Result<(), MigrationError> {
-    let lease = context.lease(workflow).await;
-    let now_ms = context.store().now_ms();
-    let owner = lease.and_then(|lease| Some(lease.live_owner(now_ms)?.node));
+    let owner = context.owner_node(workflow).await;
     match owner.filter(|_| context.compatibility.all_support(CLUSTER_BUFFER)) {
         Some(owner) => key_transfer::send(context, workflow, owner).await,
         None => Ok(()),

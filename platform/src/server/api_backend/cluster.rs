@@ -8,7 +8,7 @@ use hermod_api::{
     platform::{
         BufferGroupStatus, ClusterOverview, ClusterService, ClusterStatus, DatabaseChange,
         EventHistoryResponse, EventQuery, MetricsHistoryQuery, MetricsHistoryResponse, NodeInfo,
-        PlatformError, PlatformErrorKind, StoreConnectionSettings, StreamBacklog,
+        PlatformError, StoreConnectionSettings, StreamBacklog,
     },
 };
 use hermod_engine::internal::Edition;
@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use super::ApiBackend;
 use crate::{
-    base::error::from_store_error,
+    base::error::{conflict, from_store_error},
     cluster::{
         buffer_groups, members, nodes,
         removal::{self, RemovalError},
@@ -182,7 +182,7 @@ impl ApiBackend {
         self.context.metadata.raft.as_ref().ok_or_else(|| {
             let message =
                 "nodes that share a database have no cluster membership to manage; start or stop them instead";
-            PlatformError::new(PlatformErrorKind::Conflict, message)
+            conflict(message)
         })
     }
 }

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use hermod_api::internal::FilePreview;
 use hermod_api::platform::{
     ConnectorDescriptor, ConnectorDirection, ConnectorService, DatasetSampleRequest,
-    DiscoveryResponse, DocumentDiagnostic, PlatformError, PlatformErrorKind, extended,
+    DiscoveryResponse, DocumentDiagnostic, PlatformError, extended,
 };
 use hermod_host::admin::discovery::{self, DiscoveryTarget};
 use hermod_model::document::ConnectorRef;
@@ -13,9 +13,12 @@ use hermod_storage::{ObjectKey, ObjectKind};
 use serde_json::Value;
 
 use super::ApiBackend;
-use crate::documents::{
-    catalog::{self, ProbeTarget},
-    probe,
+use crate::{
+    base::error::invalid,
+    documents::{
+        catalog::{self, ProbeTarget},
+        probe,
+    },
 };
 
 #[async_trait]
@@ -82,9 +85,6 @@ impl ConnectorService for ApiBackend {
     }
 
     async fn preview_file(&self, config: Value) -> Result<FilePreview, PlatformError> {
-        let invalid = |error: serde_json::Error| {
-            PlatformError::new(PlatformErrorKind::Invalid, error.to_string())
-        };
         let preview = catalog::installed().preview_file(config).await;
 
         // The API does not depend on the connectors, so each has its own type for this document.

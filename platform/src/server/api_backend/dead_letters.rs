@@ -15,9 +15,12 @@ use hermod_storage::AuditEntryDraft;
 use serde::de::DeserializeOwned;
 
 use super::ApiBackend;
-use crate::cluster::{
-    dead_letter_holders::dispensable_nodes,
-    rpc::{self, NodeRuntimeRequest},
+use crate::{
+    base::error::invalid,
+    cluster::{
+        dead_letter_holders::dispensable_nodes,
+        rpc::{self, NodeRuntimeRequest},
+    },
 };
 
 #[async_trait]
@@ -133,7 +136,7 @@ impl DeadLetterService for ApiBackend {
     ) -> Result<(), PlatformError> {
         if let Some(program) = &options.correct {
             let compiled = hermod_engine::DeadLetterCorrection::compile(program);
-            compiled.map_err(|error| PlatformError::new(PlatformErrorKind::Invalid, error))?;
+            compiled.map_err(invalid)?;
         }
         self.handler.jobs.start(job, options, entry).await
     }
@@ -172,7 +175,7 @@ impl ApiBackend {
     ) -> Result<DeadLetterActionResult, PlatformError> {
         if selection.seqs.is_some() && selection.node.is_none() {
             let message = "dead-letter sequence numbers are per node; specify the node";
-            return Err(PlatformError::new(PlatformErrorKind::Invalid, message));
+            return Err(invalid(message));
         }
         let (responses, nodes) = self
             .handler

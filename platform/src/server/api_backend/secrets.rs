@@ -2,20 +2,19 @@
 
 use std::time::Duration;
 
-use hermod_api::platform::{PlatformError, PlatformErrorKind, SecretService};
+use hermod_api::platform::{PlatformError, SecretService};
 use hermod_storage::ObjectKey;
 use serde_json::{Value, json};
 
 use super::ApiBackend;
+use crate::base::error::{conflict, unavailable};
 
 impl SecretService for ApiBackend {
     fn encrypt(&self, owner: &ObjectKey, plaintext: &Value) -> Result<Value, PlatformError> {
         let key = self.context.key.get().ok_or_else(no_key)?;
         let ciphertext = key
             .encrypt(&owner.to_string(), plaintext.to_string().as_bytes())
-            .map_err(|error| {
-                PlatformError::new(PlatformErrorKind::Unavailable, error.to_string())
-            })?;
+            .map_err(unavailable)?;
         Ok(json!({"$sealed": ciphertext}))
     }
 
@@ -23,9 +22,7 @@ impl SecretService for ApiBackend {
         let key = self.context.key.get().ok_or_else(no_key)?;
         let mut value = encrypted.clone();
         key.decrypt_all(&mut value, &owner.to_string())
-            .map_err(|error| {
-                PlatformError::new(PlatformErrorKind::Conflict, format!("a secret {error}"))
-            })?;
+            .map_err(|error| conflict(format!("a secret {error}")))?;
         Ok(value)
     }
 
@@ -35,10 +32,7 @@ impl SecretService for ApiBackend {
 }
 
 fn no_key() -> PlatformError {
-    let mut error = PlatformError::new(
-        PlatformErrorKind::Unavailable,
-        "this node does not have the store encryption key yet",
-    );
+    let mut error = unavailable("this node does not have the store encryption key yet");
     error.retry_after = Some(Duration::from_secs(1));
     error
 }

@@ -23,7 +23,7 @@ use serde_json::Value;
 
 use super::ApiBackend;
 use crate::{
-    base::error::from_registry_error,
+    base::error::{from_registry_error, invalid, unavailable},
     cluster::{
         rpc::{self, NodeRuntimeRequest},
         status::is_unreplicated,
@@ -35,8 +35,8 @@ use crate::{
         compatibility::{BACKLOG_UPDATES, SINK_ORDERS},
         trace,
     },
-    scheduler::buffer_choice,
     scheduler::{
+        buffer_choice,
         cluster_status::{self, WorkflowOwner},
         deletion, grpc_sources, handover, ordering, stored_resend_job,
     },
@@ -101,7 +101,7 @@ impl WorkflowService for ApiBackend {
                 .line
                 .map(|line| format!("line {line}: "))
                 .unwrap_or_default();
-            PlatformError::new(PlatformErrorKind::Invalid, line + &error.message)
+            invalid(line + &error.message)
         })
     }
 
@@ -191,7 +191,7 @@ impl WorkflowService for ApiBackend {
     async fn remove_data(&self, workflow: &str, _discard: bool) -> Result<(), PlatformError> {
         tombstones::apply(&self.context, workflow, ReadConsistency::Local)
             .await
-            .map_err(|error| PlatformError::new(PlatformErrorKind::Unavailable, error.to_string()))
+            .map_err(unavailable)
     }
 
     async fn tap(
@@ -249,18 +249,14 @@ impl WorkflowService for ApiBackend {
         workflow: &str,
         command: SourceCommand,
     ) -> Result<(), PlatformError> {
-        match cluster_status::owner(&self.context, workflow).await {
-            WorkflowOwner::Peer(peer) => {
-                let request = NodeRuntimeRequest::Source {
-                    workflow: workflow.to_owned(),
-                    command,
-                };
-                rpc::call_peer(&self.context, &peer, request).await
-            }
-            WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
-                send_source_command(&self.context, workflow, command).await
-            }
+        if let WorkflowOwner::Peer(peer) = cluster_status::owner(&self.context, workflow).await {
+            let request = NodeRuntimeRequest::Source {
+                workflow: workflow.to_owned(),
+                command,
+            };
+            return rpc::call_peer(&self.context, &peer, request).await;
         }
+        send_source_command(&self.context, workflow, command).await
     }
 
     async fn tables(&self, workflow: &str, query: &TableQuery) -> Result<TablePage, PlatformError> {
@@ -300,18 +296,14 @@ impl WorkflowService for ApiBackend {
         workflow: &str,
         selection: &ResendMessagesRequest,
     ) -> Result<ResendMessagesResponse, PlatformError> {
-        match cluster_status::owner(&self.context, workflow).await {
-            WorkflowOwner::Peer(peer) => {
-                let request = NodeRuntimeRequest::SendAgain {
-                    workflow: workflow.to_owned(),
-                    selection: selection.clone(),
-                };
-                rpc::call_peer(&self.context, &peer, request).await
-            }
-            WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
-                retained::resend(&self.context, workflow, selection).await
-            }
+        if let WorkflowOwner::Peer(peer) = cluster_status::owner(&self.context, workflow).await {
+            let request = NodeRuntimeRequest::SendAgain {
+                workflow: workflow.to_owned(),
+                selection: selection.clone(),
+            };
+            return rpc::call_peer(&self.context, &peer, request).await;
         }
+        retained::resend(&self.context, workflow, selection).await
     }
 
     async fn message_outcomes(

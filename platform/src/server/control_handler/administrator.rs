@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::PlatformControlHandler;
+use crate::base::error::store_failure;
 
 /// Hint for a platform that is already set up.
 pub(super) const RECOVERY_HINT: &str =
@@ -57,7 +58,7 @@ impl PlatformControlHandler {
                 return Err(CommandError::new(ErrorCode::Configuration, message));
             }
             Err(error @ FirstAdministratorError::Registry(registry::RegistryError::Store(_))) => {
-                return Err(CommandError::new(ErrorCode::Store, error));
+                return Err(store_failure(error));
             }
             Err(error) => return Err(CommandError::new(ErrorCode::Configuration, error)),
         }
@@ -69,7 +70,7 @@ impl PlatformControlHandler {
             registry::RegistryError::Denied { .. } => {
                 CommandError::new(ErrorCode::Configuration, error)
             }
-            _ => CommandError::new(ErrorCode::Store, error),
+            _ => store_failure(error),
         })?;
         tracing::warn!(user, by = %audit.user, ?outcome, "administrator access recovered");
         let reset = outcome == AdministratorRecovery::Reset;

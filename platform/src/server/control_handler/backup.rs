@@ -16,8 +16,8 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{PlatformControlHandler, holds::CopyHolds, store_error};
-use crate::cluster_buffer::backup::HeldReplicas;
+use super::{PlatformControlHandler, holds::CopyHolds};
+use crate::{base::error::store_failure, cluster_buffer::backup::HeldReplicas};
 
 /// Maximum time for which log files are pinned for a backup, since they use disk space.
 const HOLD_TIMEOUT: Duration = Duration::from_hours(2);
@@ -119,7 +119,7 @@ impl PlatformControlHandler {
         let snapshot = self.context.log.snapshot();
         let files = list_files(&snapshot);
         let pinned = self.context.cluster_buffer.hold_replicas().await;
-        let (replicas, listing) = pinned.map_err(store_error)?;
+        let (replicas, listing) = pinned.map_err(store_failure)?;
         let replicas =
             replicas.map_or(ReplicaHold::RaftLog { _files: None }, ReplicaHold::Segments);
         let hold = self.holds.hold(Arc::new(BackupHold {

@@ -21,8 +21,9 @@ use hermod_storage::internal::{dismiss_kept_copy, kept_copies};
 use hermod_wal::Log;
 use serde_json::{Value, json};
 
-use super::{PlatformControlHandler, store_error};
+use super::PlatformControlHandler;
 use crate::{
+    base::error::store_failure,
     cluster::{
         buffer_migration,
         peers::{self, PeerNode},
@@ -58,7 +59,7 @@ impl PlatformControlHandler {
             replica.discard().await.map_err(failed)?;
         }
 
-        buffer.clear_conflict(record).await.map_err(store_error)?;
+        buffer.clear_conflict(record).await.map_err(store_failure)?;
         Ok(response)
     }
 
@@ -81,7 +82,7 @@ impl PlatformControlHandler {
             .cluster_buffer
             .clear_conflict(record)
             .await
-            .map_err(store_error)?;
+            .map_err(store_failure)?;
         Ok(json!(resolution))
     }
 

@@ -3,8 +3,10 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
+
+use crate::base::mutex::lock;
 
 /// Maximum number of concurrent backups (I9).
 const HOLDS_MAX: usize = 4;
@@ -25,13 +27,9 @@ impl<T> Clone for CopyHolds<T> {
 }
 
 impl<T> CopyHolds<T> {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, T>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Stores a hold and returns its ID, or `None` if too many copies are in progress.
     pub(super) fn hold(&self, guard: T) -> Option<u64> {
-        let mut holds = self.lock();
+        let mut holds = lock(&self.0);
         let id = rand::random();
         (holds.len() < HOLDS_MAX).then(|| {
             holds.insert(id, guard);
@@ -44,13 +42,13 @@ impl<T> CopyHolds<T> {
     where
         T: Clone,
     {
-        self.lock().get(&id).cloned()
+        lock(&self.0).get(&id).cloned()
     }
 
     /// Releases a hold, and returns whether it was still active. If not, the copy may be
     /// inconsistent.
     pub(super) fn release(&self, id: u64) -> bool {
-        self.lock().remove(&id).is_some()
+        lock(&self.0).remove(&id).is_some()
     }
 }
 

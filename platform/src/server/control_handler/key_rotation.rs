@@ -9,8 +9,12 @@ use hermod_model::control::KeyRotation;
 use hermod_storage::internal::AuditKind;
 use serde_json::{Value, json};
 
-use super::{PlatformControlHandler, store_error};
-use crate::{base::worker_record, documents::compatibility::CLUSTER_BUFFER, metadata};
+use super::PlatformControlHandler;
+use crate::{
+    base::{error::store_failure, worker_record},
+    documents::compatibility::CLUSTER_BUFFER,
+    metadata,
+};
 
 impl PlatformControlHandler {
     pub(super) async fn rotate_key(
@@ -32,7 +36,7 @@ impl PlatformControlHandler {
             return reject("a member runs an older version; upgrade it first");
         }
         let now_ms = context.store().now_ms();
-        for (_, worker) in context.registry().workers().await.map_err(store_error)? {
+        for (_, worker) in context.registry().workers().await.map_err(store_failure)? {
             if worker_record::is_remote(&worker) && worker.is_alive(now_ms) {
                 return reject(&format!(
                     "remote worker `{}` receives the key only when it starts; stop it first",

@@ -3,7 +3,7 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -11,7 +11,7 @@ use hermod_api::platform::{DeadLetterJobOptions, JobAction, PlatformError};
 use hermod_host::admin::dead_letters::{DeadLetterChange, SliceOutcome, process_slice};
 use tokio::{sync::watch, time::Instant};
 
-use crate::{cluster::rpc::job::JobSliceRequest, context::PlatformContext};
+use crate::{base::mutex::lock, cluster::rpc::job::JobSliceRequest, context::PlatformContext};
 
 /// How long a request waits for its slice. The coordinator polls again if it takes longer.
 const WAIT: Duration = Duration::from_secs(1);
@@ -63,7 +63,7 @@ impl SliceExecutor {
         slice: JobSliceRequest,
         options: DeadLetterJobOptions,
     ) -> watch::Receiver<SliceResult> {
-        let mut slices = self.lock();
+        let mut slices = lock(&self.latest);
         // I9: evict results that are no longer being polled.
         slices.retain(|_, entry| {
             entry.last_polled.elapsed() < RESULT_TTL || entry.outcome.borrow().is_none()
@@ -93,10 +93,6 @@ impl SliceExecutor {
             }
         });
         outcome
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, CachedSlice>> {
-        self.latest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -7,9 +7,7 @@ use futures_util::future::join_all;
 use hermod_alerts::{
     AlertNotification, NOTICE_KEY_PREFIX, NotificationChannel, NotificationSender,
 };
-use hermod_storage::{
-    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreTransaction, registry,
-};
+use hermod_storage::{ObjectKey, ObjectPrecondition, ReadConsistency, StoreTransaction, registry};
 use serde_json::json;
 use tokio::{sync::Mutex, time::sleep};
 
@@ -69,11 +67,7 @@ impl NotificationDispatcher<'_> {
 
     async fn send_due(&self, channel: NotificationChannel) -> Result<(), registry::RegistryError> {
         let context = &self.singleton.context;
-        let objects = context.registry().list_by_prefix(
-            ObjectKind::Setting,
-            NOTICE_KEY_PREFIX,
-            ReadConsistency::Local,
-        );
+        let objects = context.local_settings(NOTICE_KEY_PREFIX);
         for object in objects.await? {
             let Ok(notification) = serde_json::from_slice::<AlertNotification>(&object.document)
             else {
@@ -122,14 +116,8 @@ impl NotificationDispatcher<'_> {
     }
 
     async fn delete_oldest(&self) -> Result<(), registry::RegistryError> {
-        let registry = self.singleton.context.registry();
-        let objects = registry
-            .list_by_prefix(
-                ObjectKind::Setting,
-                NOTICE_KEY_PREFIX,
-                ReadConsistency::Local,
-            )
-            .await?;
+        let context = &self.singleton.context;
+        let objects = context.local_settings(NOTICE_KEY_PREFIX).await?;
         let surplus = objects.len().saturating_sub(RETAINED_MAX);
         for object in objects.into_iter().take(surplus) {
             self.commit(StoreTransaction::new().delete(object.key, ObjectPrecondition::Any))

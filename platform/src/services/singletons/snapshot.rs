@@ -11,7 +11,7 @@ use hermod_api::platform::{
     extended::{ExtendedSourceState, ExtendedWorkflowStatus},
 };
 use hermod_sdk::ErrorCause;
-use hermod_storage::{ObjectKind, ReadConsistency, limits::ENTRIES_MAX, registry};
+use hermod_storage::{limits::ENTRIES_MAX, registry};
 use serde_json::Value;
 
 use super::vitals::{PREFIX, STALE_AFTER_MS, VitalsReport};
@@ -137,18 +137,9 @@ pub(super) async fn buffers(context: &PlatformContext) -> BufferObservation {
     if context.compatibility.all_support(INTEGRITY_ALERTS) {
         observe_nodes(context, &mut observation).await;
     }
-    for backlog in backlogs::all(context).await.unwrap_or_default() {
-        let messages = backlog.messages.unwrap_or(0);
-        if !backlog.stranded || backlog.barred || messages == 0 {
-            continue;
-        }
-        // A stopped workflow keeps its backlog for its next start.
-        let workflow = (context.registry()).find(ObjectKind::Workflow, &backlog.workflow);
-        if matches!(workflow.await, Ok(Some(workflow)) if workflow.is("active")) {
-            let nodes = observation.orphaned.entry(backlog.workflow).or_default();
-            *nodes.entry(backlog.node).or_default() += messages;
-        }
-    }
+    observation.orphaned = backlogs::stranded_messages(context)
+        .await
+        .unwrap_or_default();
     observation
 }
 
@@ -299,10 +290,7 @@ async fn nodes(context: &PlatformContext) -> Result<Vec<NodeObservation>, regist
             }
         }
     }
-    let vitals =
-        context
-            .registry()
-            .list_by_prefix(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
+    let vitals = context.local_settings(PREFIX);
     for object in vitals.await? {
         let Ok(vitals) = serde_json::from_slice::<VitalsReport>(&object.document) else {
             continue;

@@ -48,14 +48,8 @@ async fn ingest_forwarded<N: Node>(
         body,
         deadline_ms,
     } = request;
-    let unavailable = |detail| {
-        HttpProblem::new(
-            ErrorCode::Unavailable,
-            StatusCode::SERVICE_UNAVAILABLE,
-            detail,
-        )
-        .retry_after(Some(MOVE_RETRY_AFTER))
-    };
+    let unavailable =
+        |detail| HttpProblem::unavailable(ErrorCode::Unavailable, detail, MOVE_RETRY_AFTER);
     let Some(ingress) = node.intake(protocol, &path) else {
         return Err(unavailable(MOVED));
     };

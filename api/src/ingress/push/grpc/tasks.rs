@@ -1,12 +1,8 @@
 //! Tracks connection tasks, logging their panics and cancelling them on shutdown.
 
-use std::{
-    future::{Future, poll_fn},
-    panic::{AssertUnwindSafe, catch_unwind},
-    pin::pin,
-    task::Poll,
-};
+use std::{future::Future, panic::AssertUnwindSafe};
 
+use futures_util::FutureExt as _;
 use hyper::rt::Executor;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -22,7 +18,8 @@ impl GrpcTaskExecutor {
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         let cancel = self.cancel.clone();
         self.tracker.spawn(async move {
-            if cancel.run_until_cancelled(catch_panic(task)).await == Some(None) {
+            let task = AssertUnwindSafe(task).catch_unwind();
+            if let Some(Err(_)) = cancel.run_until_cancelled(task).await {
                 tracing::error!("a gRPC call panicked; other calls are unaffected");
             }
         });
@@ -53,16 +50,4 @@ where
     fn execute(&self, task: F) {
         self.spawn(task);
     }
-}
-
-/// Awaits a future, returning `None` if it panics.
-async fn catch_panic<F: Future>(future: F) -> Option<F::Output> {
-    let mut future = pin!(future);
-    poll_fn(
-        |cx| match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx))) {
-            Ok(poll) => poll.map(Some),
-            Err(_) => Poll::Ready(None),
-        },
-    )
-    .await
 }
