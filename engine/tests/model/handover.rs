@@ -12,7 +12,7 @@ use hermod_engine::{
     internal::BacklogKeys,
 };
 use hermod_sdk::{Message, Position, RequestFailure::Answered};
-use hermod_testkit::is_long_run;
+use hermod_testkit::{is_long_run, sweep_seeds};
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use tokio::time::sleep;
 
@@ -127,6 +127,8 @@ fn play(seed: u64) {
             .drain(Duration::from_secs(rng.random_range(1..10)))
             .await;
         service.state().in_flight.clear();
+        // The drain may end before its last checkpoint, and the orphan then repeats messages.
+        let first_run = service.state().accepted.len();
 
         let former = Arc::new(FormerOwner(Mutex::new(first)));
         let mut ownership = MemoryCheckpointStore::default().ownership(2, 2);
@@ -149,17 +151,20 @@ fn play(seed: u64) {
                 "I4, seed {seed}"
             );
             service.fail(|_| None);
-            until(&next, || service.state().accepted.len() == 100).await;
-            check_order(
-                &mut (0..KEYS).collect::<Vec<_>>(),
-                &service.state().accepted,
-                seed,
-            );
+            until(&next, || {
+                (0..100).all(|n| service.state().accepted.contains(&n))
+            })
+            .await;
+
+            let mut following: Vec<usize> = (0..KEYS).collect();
+            let accepted = service.state().accepted.clone();
+            check_order(&mut following, &accepted[..first_run], seed);
+            check_order(&mut following, &accepted[first_run..], seed);
         }
     }));
 }
 
 #[test]
 fn i13_a_failing_key_does_not_hold_up_the_next_owner() {
-    (0..if is_long_run() { 100 } else { 6 }).for_each(play);
+    sweep_seeds(if is_long_run() { 100 } else { 6 }).for_each(play);
 }

@@ -159,7 +159,7 @@ pub(super) fn check_order(next: &mut [usize], accepted: &[usize], seed: u64) {
         let may_repeat = resumed.insert(key);
         assert!(
             n == next[key] || (may_repeat && n < next[key]),
-            "seed {seed}: {n} is out of order"
+            "seed {seed}: {n} is out of order in {accepted:?}"
         );
         next[key] = n + next.len();
     }
