@@ -163,9 +163,11 @@ impl Disk for LeaderDisk {
     }
 
     /// I8: without it, a new leader on a full disk could not store the cursors that free space.
-    /// The headroom holds it, as it did its predecessor's.
+    /// It comes out of the headroom, for as long as any is left.
     fn open_initial_reserve(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        self.local()?;
+        if self.local()?.space(&self.0.files.dir)?.available_bytes == 0 {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
         Ok(self.create_spare(path))
     }
 

@@ -148,16 +148,16 @@ impl SharedLogState {
     /// Returns how large the log's files may become, with a new one of the given size.
     ///
     /// I8: the large segments from before a lowered quota may fill it, and only further writes
-    /// retire them. So they leave half of the quota to other writes, and do not limit those that
-    /// retire them: the reserve's, and the copy of a large record.
+    /// retire them. So they leave half of the quota to other writes, and all of it to the
+    /// reserve. The copy of a large record is never refused.
     pub(crate) fn limit_bytes(&self, new_file_bytes: u64, is_reserve: bool) -> Option<u64> {
-        let quota = self.pool.quota_bytes?;
+        let quota = (self.pool.quota_bytes).filter(|_| !self.predates_quota(new_file_bytes))?;
         let state = self.state();
         let files = state.live.values().map(|pin| pin.bytes);
         let earlier_bytes: u64 = files.filter(|bytes| self.predates_quota(*bytes)).sum();
 
-        let is_exempt = self.predates_quota(new_file_bytes) || (is_reserve && earlier_bytes > 0);
-        (!is_exempt).then_some(quota.max(earlier_bytes + quota / 2))
+        let room = if is_reserve { quota } else { quota / 2 };
+        Some(quota.max(earlier_bytes.saturating_add(room)))
     }
 
     /// I7: marks a segment's file so that it is never written, synced or recycled again.
