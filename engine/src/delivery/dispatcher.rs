@@ -185,10 +185,7 @@ impl Dispatcher {
     /// Sends each sink its work, and returns the sinks that detached as a result.
     async fn dispatch(&mut self, work: Vec<SinkWork>, sinks: SinkSet) -> SinkSet {
         let mut detached = SinkSet::default();
-        for (sink, work) in work.into_iter().enumerate() {
-            let Some((queue, on_slow)) = self.queues.get(sink) else {
-                continue;
-            };
+        for (sink, (work, (queue, on_slow))) in work.into_iter().zip(&self.queues).enumerate() {
             if !sinks.contains(sink) {
                 continue;
             }

@@ -3,7 +3,7 @@
 use hermod_sdk::internal::MemoryBudget;
 
 use super::CHUNK_LIMIT;
-use crate::buffer::{BufferRead, ChunkLimit};
+use crate::buffer::{BufferRead, BufferReadError, BufferReader, ChunkLimit};
 
 const FIRST_CHUNK_BYTES: usize = 128 << 10;
 
@@ -17,25 +17,26 @@ pub(crate) struct ChunkSizer {
 }
 
 impl ChunkSizer {
-    pub(super) fn limit(&self) -> ChunkLimit {
+    /// Reads the next chunk, of at most `messages` messages.
+    ///
+    /// # Cancel safety
+    /// No messages are skipped if the future is dropped.
+    pub(super) async fn read(
+        &mut self,
+        reader: &mut BufferReader,
+        messages: usize,
+    ) -> Result<BufferRead, BufferReadError> {
+        let is_starting = self.read_bytes < SLOW_START_BYTES;
         let mut bytes = MemoryBudget::share(CHUNK_LIMIT.bytes);
-        if self.read_bytes < SLOW_START_BYTES {
+        if is_starting {
             bytes = bytes.min(FIRST_CHUNK_BYTES);
         }
-        ChunkLimit {
-            bytes,
-            ..CHUNK_LIMIT
-        }
-    }
 
-    pub(super) fn record(&mut self, read: &BufferRead) {
-        if let BufferRead::Entries(entries) = read
-            && self.read_bytes < SLOW_START_BYTES
-        {
-            self.read_bytes += entries
-                .iter()
-                .map(|entry| entry.message.size())
-                .sum::<usize>();
+        let read = reader.read(ChunkLimit { messages, bytes }).await?;
+        if is_starting && let BufferRead::Entries(entries) = &read {
+            let sizes = entries.iter().map(|entry| entry.message.size());
+            self.read_bytes += sizes.sum::<usize>();
         }
+        Ok(read)
     }
 }

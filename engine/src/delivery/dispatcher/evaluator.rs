@@ -12,25 +12,20 @@ mod parallel;
 
 use std::{ops::Range, sync::Arc, time::Instant};
 
-use hermod_sdk::{Message, Operation, Position, SinkRecord, Text};
+use hermod_sdk::{Message, Operation, Position, SinkRecord};
 use prometheus::IntCounter;
 
 use super::{
-    GraphVersion, GraphVersions, SinkWork, TURN, TransactionBoundaries, TransactionalSources,
+    GraphVersion, SinkWork, TURN, TransactionBoundaries,
     failures::{FailedMessage, FailureRecorder},
     preparation::{OutageReporter, prepare, prepare_encoders},
 };
 use crate::{
-    buffer::{BufferEntry, progress::DeliveryProgress},
-    dead_letter::crash_guard::CrashWatch,
-    delivery::FlowControl,
+    buffer::BufferEntry,
     graph::{EvaluationOutput, GraphInput, SinkSet},
     observe::{
-        activity::StepActivity,
         counters::EvaluatorCounters,
-        metrics::EngineMetrics,
-        status::WorkflowStatusReporter,
-        tap::{TapChunkSession, TapObserver, TapRegistry},
+        tap::{TapChunkSession, TapObserver},
     },
     primitives::{compute::ComputePool, panics, stop::StopReason},
     storage::{
@@ -55,6 +50,8 @@ const OUTPUT_BYTES_MAX: usize = 32 << 20;
 pub(crate) struct EvaluatedChunk {
     /// Records by sink.
     pub(crate) records: Vec<Vec<SinkRecord>>,
+    /// Sequence number of the first message.
+    first: u64,
     pub(crate) next: u64,
     pub(crate) position: Option<Position>,
     pub(crate) boundaries: TransactionBoundaries,
@@ -91,25 +88,12 @@ pub(crate) struct ChunkEvaluator {
 /// The part of an evaluator that runs the steps. It never writes to the log, because it can outlive
 /// its workflow by one message.
 struct GraphEvaluator {
-    versions: GraphVersions,
-    only_replays: bool,
-    is_in_turn: bool,
-    may_evict: bool,
-    transactions: TransactionalSources,
-    sinks: Arc<[Text]>,
-    crash_watch: Option<CrashWatch>,
-    status: WorkflowStatusReporter,
-    metrics: EngineMetrics,
-    workflow: Text,
+    cx: EvaluatorContext,
     filtered: IntCounter,
-    taps: Arc<TapRegistry>,
-    activity: StepActivity,
-    flows: Arc<[Arc<FlowControl>]>,
     out: EvaluationOutput,
     fetches: LookupFetches,
     /// What earlier runs have settled ahead of each sink's cursor.
     settled: Vec<SettledRanges>,
-    progress: Arc<DeliveryProgress>,
     gaps: RouteGaps,
     counters: EvaluatorCounters,
     tap_sessions: Vec<TapChunkSession>,
@@ -168,10 +152,18 @@ impl ChunkEvaluator {
         }
     }
 
-    /// Returns how many leading entries can be evaluated as one chunk.
+    /// Returns how many leading entries can be evaluated as one chunk. A compressed entry can
+    /// expand greatly, so it is evaluated alone (I9).
     pub(crate) fn chunk_len(&self, entries: &[BufferEntry]) -> usize {
-        let graph = self.graph.as_ref();
-        graph.map_or(entries.len(), |graph| graph.chunk_len(entries))
+        let is_compressed = |entry: &BufferEntry| {
+            let version = self.cx.versions.for_seq(entry.seq);
+            let decoder = version.and_then(|version| self.cx.decoder(entry, version));
+            decoder.is_some_and(|decoder| {
+                panics::catch(|| decoder.is_packed(&entry.message)).unwrap_or(true)
+            })
+        };
+        let first = entries.iter().position(is_compressed);
+        first.unwrap_or(entries.len()).max(1).min(entries.len())
     }
 
     /// Evaluates entries for the given sinks. Dead letters for failed messages are on disk when
@@ -183,7 +175,6 @@ impl ChunkEvaluator {
         entries: Vec<BufferEntry>,
         enabled_sinks: SinkSet,
     ) -> Result<EvaluatedChunk, StopReason> {
-        let first = entries.first().map_or(0, BufferEntry::first_seq);
         let candidates = self
             .cx
             .rerouting
@@ -201,12 +192,7 @@ impl ChunkEvaluator {
 
         // After the dead letters, so that a failed message never appears as filtered.
         if let Some(graph) = &mut self.graph {
-            graph.gaps.record(
-                &(first..chunk.next),
-                &chunk.records,
-                enabled_sinks,
-                self.cx.progress.outcomes(),
-            );
+            graph.gaps.record(&chunk, enabled_sinks, &self.cx);
         }
         Ok(chunk)
     }
@@ -262,61 +248,32 @@ impl ChunkEvaluator {
         mut part: EvaluatedPart,
     ) -> Result<EvaluatedChunk, StopReason> {
         self.failures.record(part.failures).await?;
-        part.gaps.record(
-            &(part.first..part.chunk.next),
-            &part.chunk.records,
-            part.sinks,
-            self.cx.progress.outcomes(),
-        );
+        part.gaps.record(&part.chunk, part.sinks, &self.cx);
         Ok(part.chunk)
     }
 }
 
 impl GraphEvaluator {
-    fn new(cx: EvaluatorContext) -> Self {
+    fn new(mut cx: EvaluatorContext) -> Self {
+        // This may outlive its workflow, so it must not keep the queue open.
+        cx.dead_letters = None;
+        cx.crash_watch = cx.crash_watch.filter(|_| cx.versions.computes());
+
         let mut out = EvaluationOutput::default();
         out.by_sink.resize_with(cx.sinks.len(), Vec::new);
         Self {
-            fetches: LookupFetches::new(cx.status.clone(), cx.workflow.clone()),
+            fetches: LookupFetches::default(),
             settled: (0..cx.sinks.len())
                 .map(|sink| cx.progress.with_settled(sink, |settled| settled.certain()))
                 .collect(),
-            progress: cx.progress,
             gaps: RouteGaps::new(cx.sinks.len()),
             filtered: cx.metrics.filtered.with_label_values(&[&*cx.workflow]),
-            crash_watch: cx.crash_watch.filter(|_| cx.versions.computes()),
-            versions: cx.versions,
-            only_replays: cx.only_replays,
-            is_in_turn: cx.is_in_turn,
-            may_evict: cx.may_evict,
-            transactions: cx.transactions,
-            sinks: cx.sinks,
-            status: cx.status,
-            metrics: cx.metrics,
-            workflow: cx.workflow,
-            taps: cx.taps,
-            activity: cx.activity,
-            flows: cx.flows,
+            cx,
             out,
             counters: EvaluatorCounters::default(),
             tap_sessions: Vec::new(),
             deferred_events: DeferredObserver::default(),
         }
-    }
-
-    /// Returns how many leading entries can be evaluated as one chunk. A compressed entry can
-    /// expand greatly, so it is evaluated alone (I9).
-    fn chunk_len(&self, entries: &[BufferEntry]) -> usize {
-        let is_compressed = |entry: &BufferEntry| {
-            let version = self.versions.for_seq(entry.seq);
-            let decoder = version.and_then(|version| version.graph.decoder_of(&entry.message));
-            let decoder = decoder.filter(|_| self.needs_decoding(entry));
-            decoder.is_some_and(|decoder| {
-                panics::catch(|| decoder.is_packed(&entry.message)).unwrap_or(true)
-            })
-        };
-        let first = entries.iter().position(is_compressed);
-        first.unwrap_or(entries.len()).max(1).min(entries.len())
     }
 
     /// Evaluates entries for the given sinks.
@@ -330,10 +287,11 @@ impl GraphEvaluator {
         enabled_sinks: SinkSet,
     ) -> Result<(EvaluatedChunk, Vec<FailedMessage>), StopReason> {
         let mut records = self.allocate_records(enabled_sinks, entries.len());
+        let first = entries.first().map_or(0, BufferEntry::first_seq);
         let end = entries.last().map_or(0, |entry| entry.seq + 1);
-        let has_steps = self.versions.computes();
+        let has_steps = self.cx.versions.computes();
         let sampled = self.out.position.clone();
-        let _activity = has_steps.then(|| self.activity.begin(enabled_sinks, sampled));
+        let _activity = has_steps.then(|| self.cx.activity.begin(enabled_sinks, sampled));
         // Without steps the chunk cannot end early, so its position is known up front.
         let positions = entries
             .iter()
@@ -345,7 +303,7 @@ impl GraphEvaluator {
         let mut slice_start = Instant::now();
         // A chunk usually has a single graph version; its counts are accumulated and published
         // together.
-        let versions = self.versions.clone();
+        let versions = self.cx.versions.clone();
         let mut current: Option<&GraphVersion> = None;
         let (mut entries, mut next) = (entries.into_iter(), end);
         while !(has_steps && meter.is_full(&records))
@@ -401,32 +359,13 @@ impl GraphEvaluator {
         self.end_chunk(current, next..end);
         let chunk = EvaluatedChunk {
             records,
+            first,
             next,
             position,
             boundaries,
             rest: entries.collect(),
         };
         Ok((chunk, failures))
-    }
-
-    async fn evaluate_entry(
-        &mut self,
-        entry: BufferEntry,
-        following: &[BufferEntry],
-        version: &GraphVersion,
-        sinks: SinkSet,
-        output: &mut ChunkOutput<'_>,
-    ) -> Result<(), StopReason> {
-        if let Some(key) = self.crash_key(&entry) {
-            self.evaluate_guarded(entry, key, following, version, sinks, output)
-                .await
-        } else if version.has_lookups {
-            self.evaluate_with_lookups(entry, None, following, version, sinks, output)
-                .await
-        } else {
-            self.evaluate_one(entry, version, sinks, output);
-            Ok(())
-        }
     }
 
     /// Waits until the entry's decoder is ready, and the encoders of the sinks in `encoded`.
@@ -438,17 +377,14 @@ impl GraphEvaluator {
         encoded: Option<SinkSet>,
         sinks: SinkSet,
     ) -> Result<bool, StopReason> {
-        let decoder = version
-            .graph
-            .decoder_of(&entry.message)
-            .filter(|_| self.needs_decoding(entry));
+        let decoder = self.cx.decoder(entry, version);
         if decoder.is_none() && encoded.is_none() {
             return Ok(true);
         }
 
         let reporter = OutageReporter {
-            status: &self.status,
-            workflow: &self.workflow,
+            status: &self.cx.status,
+            workflow: &self.cx.workflow,
         };
         let preparation = async {
             if let Some(encoded) = encoded {
@@ -477,47 +413,23 @@ impl GraphEvaluator {
     /// Returns an empty record list for each sink, with room for `count` records if it is enabled.
     fn allocate_records(&self, enabled_sinks: SinkSet, count: usize) -> Vec<Vec<SinkRecord>> {
         let expected = |sink| usize::from(enabled_sinks.contains(sink)) * count;
-        let sinks = 0..self.sinks.len();
+        let sinks = 0..self.cx.sinks.len();
         sinks.map(expected).map(Vec::with_capacity).collect()
     }
 
     /// Records the entry's transaction membership, which sinks must preserve.
     fn track_transaction(&self, entry: &BufferEntry, boundaries: &mut TransactionBoundaries) {
-        if !self.transactions.has_any() {
+        if !self.cx.transactions.has_any() {
             return;
         }
         // A replayed dead letter is never part of a transaction.
-        if entry.replay.is_none() && self.transactions.includes(&entry.message) {
+        if entry.replay.is_none() && self.cx.transactions.includes(&entry.message) {
             // A snapshot is no transaction, and waiting for its end would leave the sink idle.
             let message = &entry.message;
             let is_last = message.position.is_some() || message.operation == Operation::Snapshot;
             boundaries.record(entry.seq, is_last);
         } else {
             boundaries.record_standalone(entry.seq);
-        }
-    }
-
-    /// Returns whether the entry enters the graph as raw input, through the decoder.
-    fn needs_decoding(&self, entry: &BufferEntry) -> bool {
-        match entry.replay.as_ref().map(|replay| &replay.target) {
-            None => !self.only_replays,
-            Some(ReplayTarget::Decoder(_)) => true,
-            Some(ReplayTarget::Sinks(_) | ReplayTarget::Graph(_)) => false,
-        }
-    }
-
-    /// Returns whether an entry enters the graph as raw input, and for which sinks. Returns `None`
-    /// if it bypasses the graph.
-    fn route(&self, entry: &BufferEntry, enabled_sinks: SinkSet) -> Option<(bool, SinkSet)> {
-        match entry.replay.as_ref().map(|replay| &replay.target) {
-            Some(ReplayTarget::Sinks(_)) => None,
-            Some(ReplayTarget::Graph(names)) => {
-                Some((false, self.select_sinks(names, enabled_sinks)))
-            }
-            Some(ReplayTarget::Decoder(names)) => {
-                Some((true, self.select_sinks(names, enabled_sinks)))
-            }
-            None => (!self.only_replays).then_some((true, enabled_sinks)),
         }
     }
 
@@ -530,7 +442,7 @@ impl GraphEvaluator {
         enabled_sinks: SinkSet,
         output: &mut ChunkOutput<'_>,
     ) -> bool {
-        let route = self.route(&entry, enabled_sinks);
+        let route = self.cx.route(&entry, enabled_sinks);
         let BufferEntry {
             seq,
             mut message,
@@ -546,7 +458,7 @@ impl GraphEvaluator {
             ..
         }) = replay
         {
-            output.push_to(self.select_sinks(&names, enabled_sinks), seq, &message);
+            output.push_to(self.cx.select_sinks(&names, enabled_sinks), seq, &message);
         }
         let Some((is_raw, enabled_sinks)) = route else {
             return true;
@@ -644,15 +556,11 @@ impl GraphEvaluator {
         output.failures.extend(failures);
     }
 
-    fn select_sinks(&self, names: &[Text], enabled_sinks: SinkSet) -> SinkSet {
-        enabled_sinks.filter(|sink| names.contains(&self.sinks[sink]))
-    }
-
     /// Starts evaluating messages of one version, all below `end`.
     fn begin_version(&mut self, version: &GraphVersion, enabled_sinks: SinkSet, end: u64) {
         self.counters
             .begin(&version.graph, &version.counters, enabled_sinks, end);
-        self.tap_sessions = self.taps.begin_chunk(&version.graph);
+        self.tap_sessions = self.cx.taps.begin_chunk(&version.graph);
     }
 
     /// Publishes the counts and tap samples collected since `begin`.
@@ -663,7 +571,7 @@ impl GraphEvaluator {
         self.tap_sessions.drain(..).for_each(TapChunkSession::end);
         self.filtered.inc_by(self.out.filtered);
         self.out.clear();
-        let (metrics, workflow) = (&self.metrics, &*self.workflow);
+        let (metrics, workflow) = (&self.cx.metrics, &*self.cx.workflow);
         self.counters
             .end(&version.counters, |step_index, processed, errors| {
                 let step = &version.graph.steps()[step_index];

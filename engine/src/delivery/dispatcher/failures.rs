@@ -2,13 +2,11 @@
 
 use std::{
     collections::BTreeMap,
-    sync::Arc,
     time::{Duration, Instant},
 };
 
 use hermod_sdk::Text;
 use prometheus::IntCounter;
-use tokio::sync::Mutex;
 
 use super::EvaluatorContext;
 use crate::{
@@ -64,8 +62,6 @@ impl UnreadableMarks {
 pub(super) struct FailureRecorder {
     cx: EvaluatorContext,
     errors: IntCounter,
-    /// `None` if steps or decoders may split a message, or treat it differently the next time.
-    unreadable_marks: Option<Arc<Mutex<UnreadableMarks>>>,
     error_log_limit: LogLimit,
     warning_log_limit: LogLimit,
 }
@@ -102,23 +98,15 @@ impl FailureRecorder {
         Self {
             cx: cx.clone(),
             errors: cx.metrics.errors.with_label_values(&stage_labels),
-            unreadable_marks: (!cx.versions.computes()).then(|| cx.unreadable_marks.clone()),
             error_log_limit: LogLimit::default(),
             warning_log_limit: LogLimit::default(),
         }
     }
 
     /// Returns whether an earlier run has settled a message for these sinks, ahead of their cursors.
-    fn is_settled(&self, seq: u64, sinks: &[Text]) -> bool {
-        !sinks.is_empty()
-            && sinks.iter().all(|id| {
-                let index = self.cx.sinks.iter().position(|sink| sink == id);
-                index.is_some_and(|index| {
-                    self.cx
-                        .progress
-                        .with_settled(index, |settled| settled.contains(seq))
-                })
-            })
+    fn is_settled(&self, seq: u64, sinks: SinkSet) -> bool {
+        let sinks = sinks.intersection(SinkSet::all(self.cx.sinks.len()));
+        !sinks.is_empty() && self.cx.unsettled(seq, sinks).is_empty()
     }
 
     /// Writes the failures as dead letters, and waits until they are on disk.
@@ -126,15 +114,13 @@ impl FailureRecorder {
         &mut self,
         mut failures: Vec<FailedMessage>,
     ) -> Result<(), StopReason> {
-        let Some(marks) = self
-            .unreadable_marks
-            .clone()
-            .filter(|_| !failures.is_empty())
-        else {
+        // Steps and decoders may split a message, or treat it differently the next time.
+        if failures.is_empty() || self.cx.versions.computes() {
             return self.store(failures).await;
-        };
+        }
 
         // I3: no other evaluator may rely on a dead letter before it is durable.
+        let marks = self.cx.unreadable_marks.clone();
         let mut stored = marks.lock().await;
         let mut advanced = stored.clone();
         failures.retain_mut(|failed| advanced.admit(failed, self.cx.sinks.len()));
@@ -158,13 +144,11 @@ impl FailureRecorder {
         let mut entries = Vec::with_capacity(failures.len());
         for failed in failures {
             self.cx.progress.exclude(failed.seq..failed.seq + 1);
-            let cause = failed.failure.cause;
-            let seq = failed.seq;
-            let is_rerouted = failed.is_rerouted;
-            let entry = self.entry(failed, time_ms);
-            if !is_rerouted && self.is_settled(seq, &entry.sinks) {
+            if !failed.is_rerouted && self.is_settled(failed.seq, failed.failure.sinks) {
                 continue;
             }
+            let cause = failed.failure.cause;
+            let entry = self.entry(failed, time_ms);
             self.log(&entry, cause);
             for sink in &entry.sinks {
                 let labels = [&*self.cx.workflow, &**sink];
@@ -193,12 +177,7 @@ impl FailureRecorder {
     }
 
     fn entry(&self, failed: FailedMessage, time_ms: i64) -> dead_letter::DeadLetterEntry {
-        let FailedMessage {
-            seq,
-            failure,
-            replay_of,
-            ..
-        } = failed;
+        let failure = failed.failure;
         let (kind, attempts) = match failure.cause {
             FailureCause::Crashes(crashes) if failure.is_raw => (QUARANTINED, crashes),
             FailureCause::Crashes(crashes) => (QUARANTINED_REPLAY, crashes),
@@ -220,8 +199,8 @@ impl FailureRecorder {
             reason: failure.reason,
             attempts: attempts.into(),
             time_ms,
-            replay_of,
-            buffer_seq: Some(seq),
+            replay_of: failed.replay_of,
+            buffer_seq: Some(failed.seq),
         }
     }
 

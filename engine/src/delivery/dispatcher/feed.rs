@@ -9,7 +9,7 @@ use tokio::{
 
 use super::{CHUNK_LIMIT, ChunkEvaluator, DispatcherMembership, SinkWork, chunk_size::ChunkSizer};
 use crate::{
-    buffer::{BlockFilter, BufferRead, BufferReader, ChunkLimit, WorkflowBuffer},
+    buffer::{BlockFilter, BufferRead, BufferReader, WorkflowBuffer},
     graph::SinkSet,
     observe::status::WorkflowStatusReporter,
     primitives::stop::StopReason,
@@ -176,12 +176,8 @@ impl SinkFeed {
         };
         // Never read past the dispatcher's claimed offset, or the sink could never rejoin.
         let lag = self.membership.claimed().saturating_sub(*next) as usize;
-        let limit = ChunkLimit {
-            messages: CHUNK_LIMIT.messages.min(lag.max(1)),
-            ..self.sizer.limit()
-        };
-        let read = reader.read(limit).await?;
-        self.sizer.record(&read);
+        let messages = lag.clamp(1, CHUNK_LIMIT.messages);
+        let read = self.sizer.read(reader, messages).await?;
 
         let work = match read {
             BufferRead::Entries(mut entries) => {

@@ -7,10 +7,9 @@ use crate::{graph::SinkSet, primitives::mutex::Mutex};
 enum SinkAttachment {
     /// The dispatcher feeds the sink.
     Attached,
-    /// The sink has just started to lag. Holds the work that did not fit into its queue.
-    Overflowed(Box<SinkWork>),
-    /// The sink reads the buffer on its own.
-    Lagging,
+    /// The sink reads the buffer on its own. If it has just started to lag, this holds the work
+    /// that did not fit into its queue.
+    Lagging(Option<Box<SinkWork>>),
 }
 
 /// State shared by the dispatcher and all sink feeds.
@@ -31,7 +30,7 @@ impl DispatcherMembership {
     pub(crate) fn new(cursors: &[u64], claimed: u64) -> Self {
         let attachment = |cursor: &u64| {
             if *cursor < claimed {
-                SinkAttachment::Lagging
+                SinkAttachment::Lagging(None)
             } else {
                 SinkAttachment::Attached
             }
@@ -70,27 +69,22 @@ impl DispatcherMembership {
     /// Marks a sink as lagging, keeping the work that did not fit into its queue.
     pub(crate) fn detach(&self, sink: usize, work: SinkWork) {
         if let Some(attachment) = self.state.lock().sinks.get_mut(sink) {
-            *attachment = SinkAttachment::Overflowed(Box::new(work));
+            *attachment = SinkAttachment::Lagging(Some(Box::new(work)));
         }
     }
 
     /// Marks a sink as lagging, so that it reads the buffer on its own.
     pub(crate) fn mark_lagging(&self, sink: usize) {
         if let Some(attachment) = self.state.lock().sinks.get_mut(sink) {
-            *attachment = SinkAttachment::Lagging;
+            *attachment = SinkAttachment::Lagging(None);
         }
     }
 
     /// Takes the work that a lagging sink left behind, if any.
     pub(crate) fn take_overflow(&self, sink: usize) -> Option<SinkWork> {
-        let mut state = self.state.lock();
-        let attachment = state.sinks.get_mut(sink)?;
-        if !matches!(attachment, SinkAttachment::Overflowed(_)) {
-            return None;
-        }
-        match std::mem::replace(attachment, SinkAttachment::Lagging) {
-            SinkAttachment::Overflowed(work) => Some(*work),
-            SinkAttachment::Attached | SinkAttachment::Lagging => None,
+        match self.state.lock().sinks.get_mut(sink)? {
+            SinkAttachment::Lagging(overflow) => overflow.take().map(|work| *work),
+            SinkAttachment::Attached => None,
         }
     }
 

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use tokio::sync::mpsc;
 
-use super::{GraphVersions, TURN, chunk_size::ChunkSizer};
+use super::{CHUNK_LIMIT, GraphVersions, TURN, chunk_size::ChunkSizer};
 use crate::{
     buffer::{BufferEntry, BufferRead, BufferReadError, BufferReader},
     dead_letter::crash_guard::CrashWatch,
@@ -17,19 +17,9 @@ use crate::{
 pub(crate) enum ChunkPrefetcher {
     /// Reads the buffer directly, when no step inspects payloads.
     Direct(BufferReader, ChunkSizer),
-    Task(PrefetchTask),
-}
-
-/// A task that keeps one chunk queued and reads at most one more (I9).
-pub(crate) struct PrefetchTask {
-    chunks: mpsc::Receiver<Result<BufferRead, BufferReadError>>,
-    tasks: TaskGroup,
-}
-
-impl Drop for PrefetchTask {
-    fn drop(&mut self) {
-        self.tasks.cancel();
-    }
+    /// A task that keeps one chunk queued and reads at most one more (I9). It ends when the
+    /// receiver is dropped.
+    Task(mpsc::Receiver<Result<BufferRead, BufferReadError>>),
 }
 
 impl ChunkPrefetcher {
@@ -42,15 +32,13 @@ impl ChunkPrefetcher {
             return Self::Direct(reader, ChunkSizer::default());
         }
         let (sender, chunks) = mpsc::channel(1);
-        let tasks = TaskGroup::new();
-        let cancelled = tasks.cancelled().clone();
-        tasks.spawn("ahead", async move {
+        TaskGroup::new().spawn("ahead", async move {
             tokio::select! {
                 () = prefetch(reader, &versions, crash_watch.as_ref(), &sender) => {}
-                () = cancelled.cancelled() => {}
+                () = sender.closed() => {}
             }
         });
-        Self::Task(PrefetchTask { chunks, tasks })
+        Self::Task(chunks)
     }
 
     /// Returns the next chunk of the buffer.
@@ -59,11 +47,8 @@ impl ChunkPrefetcher {
     /// No messages are skipped if the future is dropped.
     pub(super) async fn next(&mut self) -> Result<BufferRead, StopReason> {
         match self {
-            Self::Direct(reader, sizer) => Ok(reader
-                .read(sizer.limit())
-                .await
-                .inspect(|read| sizer.record(read))?),
-            Self::Task(task) => match task.chunks.recv().await {
+            Self::Direct(reader, sizer) => Ok(sizer.read(reader, CHUNK_LIMIT.messages).await?),
+            Self::Task(chunks) => match chunks.recv().await {
                 Some(chunk) => Ok(chunk?),
                 // This is never called after an error, so the task must have died.
                 None => Err(StopReason::failed(
@@ -83,10 +68,7 @@ async fn prefetch(
 ) {
     let mut sizer = ChunkSizer::default();
     loop {
-        let mut chunk = reader
-            .read(sizer.limit())
-            .await
-            .inspect(|read| sizer.record(read));
+        let mut chunk = sizer.read(&mut reader, CHUNK_LIMIT.messages).await;
         // Do not parse watched entries here: a crash could not be attributed to its record.
         let is_watched =
             |entry: &BufferEntry| crash_watch.is_some_and(|watch| watch.covers(entry.seq));

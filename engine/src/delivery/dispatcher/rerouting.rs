@@ -117,16 +117,10 @@ impl Rerouting {
         for entry in entries {
             let seq = entry.seq;
             let unskipped = all.filter(|sink| seq >= cx.flows[sink].skip_until());
-            let addressed = match &entry.replay {
-                None if cx.only_replays => continue,
-                None => all,
-                Some(replay) if matches!(replay.target, ReplayTarget::Sinks(_)) => continue,
-                Some(replay) => all.filter(|sink| replay.target.sinks().contains(&cx.sinks[sink])),
+            let Some((_, addressed)) = cx.route(entry, all) else {
+                continue;
             };
-            let pending = sinks
-                .intersection(addressed)
-                .intersection(unskipped)
-                .filter(|sink| !cx.progress.with_settled(sink, |done| done.contains(seq)));
+            let pending = cx.unsettled(seq, sinks.intersection(addressed).intersection(unskipped));
             if pending.is_empty() || entry.message.table_event().is_some() {
                 continue;
             }

@@ -10,7 +10,7 @@ use std::{
 
 use hermod_model::operations::DivergenceCause;
 use hermod_sdk::{Message, RecordOutcome, SinkOrdering, SinkRecord};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, MutexGuard};
 
 use super::{
     LATE_REPLAY_REASON, SinkTables,
@@ -45,20 +45,22 @@ impl OvertakingGuard {
             .then_some(queue)
     }
 
-    async fn update_failed_rows(
+    /// Locks the index, and brings it up to date.
+    async fn lock_failed_rows(
+        &self,
         tables: &SinkTables,
-        rows: &mut FailedRows,
         queue: &DeadLetterQueue,
-    ) -> Result<(), StopReason> {
+    ) -> Result<MutexGuard<'_, FailedRows>, StopReason> {
+        let mut rows = self.failed_rows.lock().await;
         if rows.is_loaded() {
             rows.read_new(queue, &tables.sink).await;
-            return Ok(());
+            return Ok(rows);
         }
         // Until a replay is durable, it is in neither the queue nor the buffer.
         let _guard = queue.lock_for_sink().await;
         rows.read_new(queue, &tables.sink).await;
         let (queue, scope, sink) = (queue.clone(), tables.scope.clone(), tables.sink.clone());
-        let mut loaded = std::mem::take(rows);
+        let mut loaded = std::mem::take(&mut *rows);
         let task = tokio::task::spawn_blocking(move || {
             let result = queue.visit_pending_replays(&scope, |origin, _, target, message| {
                 if matches!(target, ReplayTarget::Sinks(sinks) if sinks.contains(&sink)) {
@@ -69,7 +71,7 @@ impl OvertakingGuard {
         });
         let result = task.await.unwrap_or_else(|error| Err(error.to_string()));
         *rows = result.map_err(StopReason::failed)?;
-        Ok(())
+        Ok(rows)
     }
 
     /// Returns whether any row could overtake a dead letter, so that its key must be looked at.
@@ -77,9 +79,7 @@ impl OvertakingGuard {
         let Some(queue) = Self::overtaken_queue(tables) else {
             return Ok(false);
         };
-        let mut rows = self.failed_rows.lock().await;
-        Self::update_failed_rows(tables, &mut rows, queue).await?;
-        Ok(!rows.is_empty())
+        Ok(!self.lock_failed_rows(tables, queue).await?.is_empty())
     }
 
     /// Indexes dead letters that were just stored.
@@ -92,8 +92,7 @@ impl OvertakingGuard {
         let Some(queue) = Self::overtaken_queue(tables).filter(|_| has_rows) else {
             return Ok(());
         };
-        let mut rows = self.failed_rows.lock().await;
-        Self::update_failed_rows(tables, &mut rows, queue).await?;
+        let mut rows = self.lock_failed_rows(tables, queue).await?;
         for entry in entries.iter().filter(|entry| entry.replay_of.is_none()) {
             if let Some(seq) = entry.buffer_seq {
                 rows.set_buffer_seq(&entry.message, seq);
@@ -125,8 +124,7 @@ impl OvertakingGuard {
                 continue;
             }
 
-            let mut rows = self.failed_rows.lock().await;
-            Self::update_failed_rows(tables, &mut rows, queue).await?;
+            let rows = self.lock_failed_rows(tables, queue).await?;
             if rows.find(message).is_none() {
                 tables
                     .store
@@ -150,8 +148,7 @@ impl OvertakingGuard {
         let Some(queue) = Self::overtaken_queue(tables).filter(|_| has_rows()) else {
             return Ok(Vec::new());
         };
-        let mut rows = self.failed_rows.lock().await;
-        Self::update_failed_rows(tables, &mut rows, queue).await?;
+        let mut rows = self.lock_failed_rows(tables, queue).await?;
         if rows.is_empty() {
             return Ok(Vec::new());
         }

@@ -5,7 +5,7 @@
 //! because it may have fields that the newer one lacks, unless the target has lost the row.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::{BTreeSet, HashMap, HashSet},
     hash::Hash,
     ops::Range,
     time::Duration,
@@ -24,7 +24,7 @@ use super::{
     SinkTables, newer_rows::identify, tracked_sink::fatal, watched_rows::is_keyed_by_target,
 };
 use crate::{
-    buffer::BufferRead,
+    buffer::{BufferEntry, BufferRead},
     delivery::dispatcher::{CHUNK_LIMIT, ChunkEvaluator},
     graph::SinkSet,
     primitives::stop::StopReason,
@@ -32,7 +32,7 @@ use crate::{
 };
 
 /// How long an index is kept for the next slice of a resend.
-const INDEX_LIFETIME: Duration = Duration::from_mins(1);
+pub(super) const INDEX_LIFETIME: Duration = Duration::from_mins(1);
 
 /// How long a sink waits for a rehearsal, whose lookups can be slow (I14).
 const REHEARSAL_TIMEOUT: Duration = Duration::from_mins(1);
@@ -248,10 +248,7 @@ impl ResendGuard {
                 .any(|entry| index.has_newer(entry, mark));
 
             if is_outdated {
-                tables
-                    .progress
-                    .outcomes()
-                    .record_skipped(&tables.sink, *seq);
+                tables.record_left_out(*seq);
                 if entries
                     .partial_update()
                     .is_some_and(|entry| index.has_newer(&entry, mark))
@@ -308,26 +305,22 @@ impl ResendGuard {
             index.scanned.end = next;
         }
 
-        let mut first_writes = HashMap::new();
-        for (position, (record, row)) in batch.records.iter().zip(&rows).enumerate() {
-            if ResendMark::of(&record.message).is_none() {
-                first_writes.entry(*row).or_insert(position);
-            }
-        }
-        let resent: Vec<ResentRow<'_>> = (0..)
-            .zip(batch.records.iter().zip(rows))
-            .filter_map(|(position, (record, row))| {
-                Some(ResentRow {
+        let mut written = HashSet::new();
+        let mut resent = Vec::new();
+        for (position, (record, row)) in batch.records.iter().zip(rows).enumerate() {
+            let Some(row) = row else { continue };
+            if let Some(mark) = ResendMark::of(&record.message) {
+                resent.push(ResentRow {
                     position,
                     record,
-                    follows_write: first_writes
-                        .get(&row)
-                        .is_some_and(|first| *first < position),
-                    row: row?,
-                    mark: ResendMark::of(&record.message)?,
-                })
-            })
-            .collect();
+                    follows_write: written.contains(&row),
+                    row,
+                    mark,
+                });
+            } else {
+                written.insert(row);
+            }
+        }
         Self::find_overtaken(&mut index, sink, &resent).await
     }
 
@@ -383,43 +376,48 @@ impl ResendGuard {
         index: &mut NewestMessages<Row>,
         until: u64,
     ) -> Result<(Vec<SinkRecord>, u64), StopReason> {
-        let from = index.scanned.end;
-        let read = tables.buffer.reader(from, None).read(CHUNK_LIMIT).await;
-        let (first_retained, _) = tables.buffer.bounds();
-        let gone_until = match read {
-            Ok(BufferRead::Entries(mut entries)) => {
-                let end = entries.last().map_or(until, |last| until.min(last.seq + 1));
-                entries.retain(|entry| {
-                    entry.seq < end && first_seq(entry.seq, &entry.message) >= index.scanned.start
-                });
+        let mut end = index.scanned.end;
+        let Some(mut entries) = read_retained(tables, &mut end, until).await? else {
+            index.unknown = Some(end - 1);
+            return Ok((Vec::new(), end));
+        };
+        entries.retain(|entry| first_seq(entry.seq, &entry.message) >= index.scanned.start);
 
-                let mut evaluator = ChunkEvaluator::new(tables.steps.out_of_turn());
-                let later = entries.split_off(evaluator.chunk_len(&entries));
-                let deadline = index.used_at + REHEARSAL_TIMEOUT;
-                let Ok(chunk) = timeout_at(
-                    deadline,
-                    evaluator.rehearse(entries, SinkSet::of(tables.index)),
-                )
-                .await
-                else {
-                    index.unknown = Some(until - 1);
-                    return Ok((Vec::new(), until));
-                };
-
-                let mut chunk = chunk?;
-                let next = chunk
-                    .rest
-                    .first()
-                    .or(later.first())
-                    .map_or(end, |entry| entry.seq);
-                return Ok((chunk.records.swap_remove(tables.index), next));
-            }
-            Ok(BufferRead::Lost(lost)) => lost.to,
-            Err(_) if first_retained > from => first_retained,
-            Err(error) => return Err(error.into()),
+        let mut evaluator = ChunkEvaluator::new(tables.steps.out_of_turn());
+        let later = entries.split_off(evaluator.chunk_len(&entries));
+        let rehearsal = evaluator.rehearse(entries, SinkSet::of(tables.index));
+        let Ok(chunk) = timeout_at(index.used_at + REHEARSAL_TIMEOUT, rehearsal).await else {
+            index.unknown = Some(until - 1);
+            return Ok((Vec::new(), until));
         };
 
-        index.unknown = Some(gone_until - 1);
-        Ok((Vec::new(), gone_until))
+        let mut chunk = chunk?;
+        let next = chunk
+            .rest
+            .first()
+            .or(later.first())
+            .map_or(end, |entry| entry.seq);
+        Ok((chunk.records.swap_remove(tables.index), next))
     }
+}
+
+/// Reads the next messages below `end`, and moves `next` past them. Returns `None` if they are gone.
+pub(super) async fn read_retained(
+    tables: &SinkTables,
+    next: &mut u64,
+    end: u64,
+) -> Result<Option<Vec<BufferEntry>>, StopReason> {
+    let read = tables.buffer.reader(*next, None).read(CHUNK_LIMIT).await;
+    let (first_retained, _) = tables.buffer.bounds();
+    match read {
+        Ok(BufferRead::Entries(mut entries)) => {
+            *next = entries.last().map_or(end, |last| end.min(last.seq + 1));
+            entries.retain(|entry| entry.seq < end);
+            return Ok(Some(entries));
+        }
+        Ok(BufferRead::Lost(lost)) => *next = lost.to,
+        Err(_) if first_retained > *next => *next = first_retained,
+        Err(error) => return Err(error.into()),
+    }
+    Ok(None)
 }

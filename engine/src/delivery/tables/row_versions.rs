@@ -7,7 +7,6 @@
 use std::{
     collections::{BTreeSet, HashMap},
     ops::Range,
-    time::Duration,
 };
 
 use hermod_model::operations::DivergenceCause;
@@ -19,21 +18,18 @@ use serde_json::Value;
 use tokio::{sync::Mutex, time::Instant};
 
 use super::{
-    SinkTables, newer_rows::identify, resent_rows::CapturedRow, tracked_sink::fatal,
+    SinkTables,
+    newer_rows::identify,
+    resent_rows::{CapturedRow, INDEX_LIFETIME, read_retained},
+    tracked_sink::fatal,
     watched_rows::is_keyed_by_target,
 };
 use crate::{
-    buffer::{BufferEntry, BufferRead},
-    delivery::{
-        dispatcher::CHUNK_LIMIT,
-        reload::{read_inputs, rehearse},
-    },
+    buffer::BufferEntry,
+    delivery::reload::{read_inputs, rehearse},
     primitives::stop::StopReason,
     storage::resend_mark::ResendMark,
 };
-
-/// How long an index is kept for the next slice of a resend.
-const INDEX_LIFETIME: Duration = Duration::from_mins(1);
 
 /// The most sets of fields that are told apart (I9). A message with a further one replaces no other.
 const SHAPES_MAX: usize = 4096;
@@ -78,9 +74,8 @@ enum RowId {
 
 /// The versions that still count, for the rows of a part of a resend.
 struct RowVersions {
-    /// The rows of the messages from `from` to `indexed_until` are indexed up to `end`.
-    from: u64,
-    indexed_until: u64,
+    /// The rows of these messages are indexed up to `end`.
+    indexed: Range<u64>,
     end: u64,
     /// Each row's newest version, and its earlier ones that have further fields.
     newest: HashMap<RowId, RowVersion>,
@@ -161,10 +156,7 @@ impl RowVersionGuard {
             match write {
                 VersionWrite::Alone => {}
                 VersionWrite::Replaced => {
-                    tables
-                        .progress
-                        .outcomes()
-                        .record_skipped(&tables.sink, record.seq);
+                    tables.record_left_out(record.seq);
                     if is_truncate(&record.message) {
                         let reason =
                             "a resend has left out a truncate, so rows from before it may remain";
@@ -307,8 +299,7 @@ impl RowVersions {
         versions_max: usize,
     ) -> Result<Self, ConnectorError> {
         let mut index = Self {
-            from: mark.original,
-            indexed_until: mark.followed_until,
+            indexed: mark.original..mark.followed_until,
             end: mark.followed_until,
             newest: HashMap::new(),
             earlier: HashMap::new(),
@@ -319,19 +310,22 @@ impl RowVersions {
             used_at: Instant::now(),
         };
 
-        let mut next = index.from;
+        let mut next = mark.original;
         while next < index.end {
-            let entries = read_retained(tables, &mut next, index.end)
+            let mut entries = read_retained(tables, &mut next, index.end)
                 .await
-                .map_err(fatal)?;
+                .map_err(fatal)?
+                .unwrap_or_default();
+            // A replayed or resent message repeats an older one.
+            entries.retain(|entry| entry.replay.is_none());
             let records = as_resent(tables, entries).await.map_err(fatal)?;
             for (record, row) in records.iter().zip(rows_of(tables, sink, &records).await?) {
                 let is_full = index.newest.len() + index.earlier_count >= versions_max;
                 if is_full
-                    && record.seq > index.from
+                    && record.seq > mark.original
                     && row.is_some_and(|row| !index.newest.contains_key(&row))
                 {
-                    index.indexed_until = index.indexed_until.min(record.seq);
+                    index.indexed.end = index.indexed.end.min(record.seq);
                     index.add(record, None);
                 } else {
                     index.add(record, row);
@@ -342,7 +336,7 @@ impl RowVersions {
     }
 
     fn covers(&self, mark: ResendMark) -> bool {
-        self.end == mark.followed_until && (self.from..self.indexed_until).contains(&mark.original)
+        self.end == mark.followed_until && self.indexed.contains(&mark.original)
     }
 
     fn add(&mut self, SinkRecord { seq, message }: &SinkRecord, row: Option<RowId>) {
@@ -373,7 +367,7 @@ impl RowVersions {
         let mut earlier = self.earlier.remove(&row).unwrap_or_default();
         self.earlier_count -= earlier.len();
         earlier.push(previous);
-        earlier.retain(|version| !self.replaces(shape, version.shape));
+        earlier.retain(|version| !self.replaces(shape, self.shapes.get(version.shape as usize)));
         if !earlier.is_empty() {
             self.earlier_count += earlier.len();
             self.earlier.insert(row, earlier);
@@ -397,11 +391,12 @@ impl RowVersions {
         number
     }
 
-    fn replaces(&self, later: u32, earlier: u32) -> bool {
-        let fields = |shape: u32| self.shapes.get(shape as usize);
+    /// Returns whether a version with the shape `later` sets all of an earlier one's fields.
+    fn replaces(&self, later: u32, earlier: Option<&BTreeSet<u64>>) -> bool {
+        let fields = self.shapes.get(later as usize);
         later == WHOLE
-            || fields(later)
-                .zip(fields(earlier))
+            || fields
+                .zip(earlier)
                 .is_some_and(|(later, earlier)| later.is_superset(earlier))
     }
 
@@ -428,14 +423,10 @@ impl RowVersions {
 
         // A replayed dead letter is not in the index, so the fields are compared here.
         let fields = fields_of(message);
-        let is_replaced = later.iter().any(|version| {
-            let theirs = self.shapes.get(version.shape as usize);
-            version.shape == WHOLE
-                || theirs
-                    .zip(fields.as_ref())
-                    .is_some_and(|(theirs, own)| theirs.is_superset(own))
-        });
-        if is_replaced {
+        if later
+            .iter()
+            .any(|version| self.replaces(version.shape, fields.as_ref()))
+        {
             return VersionWrite::Replaced;
         }
         let mut seqs: Vec<u64> = later.iter().map(|version| version.seq).collect();
@@ -449,14 +440,16 @@ fn followed_mark(message: &Message) -> Option<ResendMark> {
     ResendMark::of(message).filter(|mark| mark.original + 1 < mark.followed_until)
 }
 
-fn is_keyless_change(tables: &SinkTables, message: &Message) -> bool {
-    message.key.is_none()
-        && message.table_event().is_none()
-        && !is_keyed_by_target(message)
-        && tables.keeps_captured_rows()
+/// Returns whether a message is a captured change that overwrites what the target has for its row.
+fn is_captured_change(tables: &SinkTables, message: &Message) -> bool {
+    message.table_event().is_none() && !is_keyed_by_target(message) && tables.keeps_captured_rows()
 }
 
-fn is_truncate(message: &Message) -> bool {
+fn is_keyless_change(tables: &SinkTables, message: &Message) -> bool {
+    message.key.is_none() && is_captured_change(tables, message)
+}
+
+pub(super) fn is_truncate(message: &Message) -> bool {
     matches!(message.table_event(), Some(TableEvent::Truncate { .. }))
 }
 
@@ -494,35 +487,11 @@ async fn rows_of(
         .iter()
         .zip(keyed_by_target)
         .map(|(SinkRecord { message, .. }, row)| {
-            let is_captured = !is_keyed_by_target(message)
-                && message.table_event().is_none()
-                && tables.keeps_captured_rows();
+            let is_captured = is_captured_change(tables, message);
             let captured = is_captured.then(|| CapturedRow::of(message).row).flatten();
             row.map(RowId::Target).or(captured.map(RowId::Captured))
         });
     Ok(rows.collect())
-}
-
-/// Reads the next messages below `end`, and moves `next` past them and past any that are gone.
-async fn read_retained(
-    tables: &SinkTables,
-    next: &mut u64,
-    end: u64,
-) -> Result<Vec<BufferEntry>, StopReason> {
-    let read = tables.buffer.reader(*next, None).read(CHUNK_LIMIT).await;
-    let (first_retained, _) = tables.buffer.bounds();
-    match read {
-        Ok(BufferRead::Entries(mut entries)) => {
-            *next = entries.last().map_or(end, |last| last.seq + 1);
-            // A replayed or resent message repeats an older one.
-            entries.retain(|entry| entry.seq < end && entry.replay.is_none());
-            return Ok(entries);
-        }
-        Ok(BufferRead::Lost(lost)) => *next = lost.to,
-        Err(_) if first_retained > *next => *next = first_retained,
-        Err(error) => return Err(error.into()),
-    }
-    Ok(Vec::new())
 }
 
 /// Returns what the current steps make of retained messages.

@@ -26,9 +26,7 @@ impl SinkTables {
             let is_supported = self.unsupported_event(&record.message).is_none();
             if !is_supported {
                 self.record_unsupported(&record.message);
-                self.progress
-                    .outcomes()
-                    .record_skipped(&self.sink, record.seq);
+                self.record_left_out(record.seq);
             }
             is_supported
         });
@@ -39,6 +37,11 @@ impl SinkTables {
             .check_unindexed_replays(self, records)
             .await?;
         self.save_marks().await
+    }
+
+    /// Records the outcome of a message that is kept from the sink.
+    pub(super) fn record_left_out(&self, seq: u64) {
+        self.progress.outcomes().record_skipped(&self.sink, seq);
     }
 
     /// Returns the kind of a message's event, if the user's change would be lost on this sink. A
@@ -80,7 +83,7 @@ impl SinkTables {
                 reason.filter(|_| message.row().is_some() && message.table_event().is_none());
             if let Some(reason) = reason {
                 self.diverge(message, DivergenceCause::Step, reason);
-                self.progress.outcomes().record_skipped(&self.sink, *seq);
+                self.record_left_out(*seq);
             }
             reason.is_none()
         });
@@ -158,7 +161,7 @@ impl SinkTables {
             };
             self.diverge(message, DivergenceCause::Replay, reason);
             if is_truncate {
-                self.progress.outcomes().record_skipped(&self.sink, *seq);
+                self.record_left_out(*seq);
             }
             !is_truncate
         });

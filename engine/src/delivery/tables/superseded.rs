@@ -4,10 +4,10 @@
 //! the new rows with its key, and its replay would restore a row that no longer exists.
 
 use hermod_sdk::{
-    Message, RecordOutcome, SinkRecord, SinkWriteResult, TableEvent, TableNotice, TableNoticeKind,
+    Message, RecordOutcome, SinkRecord, SinkWriteResult, TableNotice, TableNoticeKind,
 };
 
-use super::SinkTables;
+use super::{SinkTables, row_versions::is_truncate};
 use crate::{delivery::pending_batch::PendingBatch, graph::DIVERGED_REASON};
 
 impl SinkTables {
@@ -99,8 +99,7 @@ impl SinkTables {
 
 /// Returns whether a message is a truncate that every step could follow.
 fn is_followed_truncate(message: &Message) -> bool {
-    matches!(message.table_event(), Some(TableEvent::Truncate { .. }))
-        && message.metadata.get(DIVERGED_REASON).is_none()
+    is_truncate(message) && message.metadata.get(DIVERGED_REASON).is_none()
 }
 
 /// Returns whether the sink's last word on a truncate's table is that it was emptied.

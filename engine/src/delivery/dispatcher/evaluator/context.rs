@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use hermod_formats::Decoder;
 use hermod_sdk::Text;
 
 use crate::{
-    buffer::progress::DeliveryProgress,
+    buffer::{BufferEntry, progress::DeliveryProgress},
     dead_letter::{DeadLetterQueue, crash_guard::CrashWatch},
     delivery::{
         FlowControl,
@@ -13,11 +14,13 @@ use crate::{
             GraphVersion, GraphVersions, Rerouting, TransactionalSources, failures::UnreadableMarks,
         },
     },
+    graph::SinkSet,
     observe::{
         activity::StepActivity, metrics::EngineMetrics, status::WorkflowStatusReporter,
         tap::TapRegistry,
     },
     primitives::compute::ComputePool,
+    storage::envelope::ReplayTarget,
 };
 
 #[derive(Clone)]
@@ -48,6 +51,37 @@ pub(crate) struct EvaluatorContext {
 }
 
 impl EvaluatorContext {
+    /// Returns whether an entry enters the graph as raw input, and for which sinks. Returns `None`
+    /// if it bypasses the graph.
+    pub(crate) fn route(&self, entry: &BufferEntry, sinks: SinkSet) -> Option<(bool, SinkSet)> {
+        match entry.replay.as_ref().map(|replay| &replay.target) {
+            Some(ReplayTarget::Sinks(_)) => None,
+            Some(ReplayTarget::Graph(names)) => Some((false, self.select_sinks(names, sinks))),
+            Some(ReplayTarget::Decoder(names)) => Some((true, self.select_sinks(names, sinks))),
+            None => (!self.only_replays).then_some((true, sinks)),
+        }
+    }
+
+    pub(super) fn select_sinks(&self, names: &[Text], sinks: SinkSet) -> SinkSet {
+        sinks.filter(|sink| names.contains(&self.sinks[sink]))
+    }
+
+    /// Returns the entry's decoder, if it has one and enters the graph as raw input.
+    pub(super) fn decoder<'a>(
+        &self,
+        entry: &BufferEntry,
+        version: &'a GraphVersion,
+    ) -> Option<&'a dyn Decoder> {
+        let decoder = version.graph.decoder_of(&entry.message)?;
+        let (is_raw, _) = self.route(entry, SinkSet::default())?;
+        is_raw.then_some(decoder)
+    }
+
+    /// Returns those of some sinks that have not settled a message ahead of their cursors.
+    pub(crate) fn unsettled(&self, seq: u64, sinks: SinkSet) -> SinkSet {
+        sinks.filter(|sink| !self.progress.with_settled(sink, |done| done.contains(seq)))
+    }
+
     /// Returns a context for evaluating messages again, whatever the cursors have settled.
     pub(crate) fn out_of_turn(&self) -> Self {
         Self {

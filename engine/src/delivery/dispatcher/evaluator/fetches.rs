@@ -36,12 +36,11 @@ type KeyId = (usize, Box<[u8]>);
 /// Missing keys, grouped by step.
 pub(super) type KeysByStep = [(usize, Vec<MissingLookupKey>)];
 
+#[derive(Default)]
 pub(super) struct LookupFetches {
     tasks: JoinSet<Result<FetchedKeys, StopReason>>,
     /// Each awaited result, with the latest failure of its request.
     pending: HashMap<KeyId, watch::Receiver<Option<Fault>>>,
-    status: WorkflowStatusReporter,
-    workflow: Text,
     retry_log: Arc<RetryLog>,
     /// Results are fetched and kept for these messages, which have one graph version.
     pub(super) seqs: Range<u64>,
@@ -54,17 +53,6 @@ struct FetchedKeys {
 }
 
 impl LookupFetches {
-    pub(super) fn new(status: WorkflowStatusReporter, workflow: Text) -> Self {
-        Self {
-            tasks: JoinSet::new(),
-            pending: HashMap::new(),
-            status,
-            workflow,
-            retry_log: Arc::default(),
-            seqs: 0..0,
-        }
-    }
-
     pub(super) fn is_idle(&self) -> bool {
         self.pending.is_empty()
     }
@@ -88,15 +76,6 @@ impl LookupFetches {
             .map(|(step, _)| step)
     }
 
-    /// Begins the wait of one message.
-    pub(super) fn report(&self) -> WaitReport {
-        WaitReport {
-            status: self.status.clone(),
-            intervals: 0,
-            is_shown: false,
-        }
-    }
-
     pub(super) fn has_requested(&self, keys: &KeysByStep) -> bool {
         ids_of(keys).all(|id| self.pending.contains_key(&id))
     }
@@ -104,6 +83,7 @@ impl LookupFetches {
     /// Requests the keys that have not been requested yet.
     pub(super) fn request(
         &mut self,
+        workflow: &Text,
         graph: &CompiledGraph,
         step: usize,
         mut keys: Vec<MissingLookupKey>,
@@ -140,7 +120,7 @@ impl LookupFetches {
             let source = source.clone();
             let component = component.clone();
             let mut observer = FetchObserver {
-                workflow: self.workflow.clone(),
+                workflow: workflow.clone(),
                 retry_log: self.retry_log.clone(),
                 context: context.clone(),
                 failure,
@@ -235,6 +215,15 @@ pub(super) struct WaitReport {
 }
 
 impl WaitReport {
+    /// Begins the wait of one message.
+    pub(super) fn begin(status: WorkflowStatusReporter) -> Self {
+        Self {
+            status,
+            intervals: 0,
+            is_shown: false,
+        }
+    }
+
     pub(super) fn is_new(&self) -> bool {
         self.intervals == 0
     }

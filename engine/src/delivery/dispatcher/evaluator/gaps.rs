@@ -4,8 +4,9 @@ use std::ops::Range;
 
 use hermod_sdk::SinkRecord;
 
+use super::{EvaluatedChunk, EvaluatorContext};
 use crate::{
-    buffer::outcomes::{OutcomeLedger, SeqBits, insert_seq},
+    buffer::outcomes::{SeqBits, insert_seq},
     graph::SinkSet,
 };
 
@@ -36,14 +37,10 @@ impl RouteGaps {
     }
 
     /// Records the routes of a chunk in the ledger, and starts the next chunk.
-    pub(super) fn record(
-        &mut self,
-        seqs: &Range<u64>,
-        records: &[Vec<SinkRecord>],
-        sinks: SinkSet,
-        ledger: &OutcomeLedger,
-    ) {
-        for (sink, (gaps, records)) in self.by_sink.iter_mut().zip(records).enumerate() {
+    pub(super) fn record(&mut self, chunk: &EvaluatedChunk, sinks: SinkSet, cx: &EvaluatorContext) {
+        let seqs = chunk.first..chunk.next;
+        let ledger = cx.progress.outcomes();
+        for (sink, (gaps, records)) in self.by_sink.iter_mut().zip(&chunk.records).enumerate() {
             if sinks.contains(sink) && ledger.has_sinks() {
                 let noted: u64 = gaps
                     .iter()
@@ -51,7 +48,7 @@ impl RouteGaps {
                     .sum();
                 let is_complete = seqs.start + noted + records.len() as u64 >= seqs.end;
                 if self.has_replays || !is_complete {
-                    *gaps = find_gaps(seqs, records);
+                    *gaps = find_gaps(&seqs, records);
                 }
                 ledger.record_routed(sink, seqs.clone(), gaps);
             }

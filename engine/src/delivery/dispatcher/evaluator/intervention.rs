@@ -24,12 +24,12 @@ impl GraphEvaluator {
         // I12: steps that wait for nothing still run on a change, so that only the tables that reach
         // the sink are marked.
         if skipping.is_empty()
-            || !self.is_in_turn
+            || !self.cx.is_in_turn
             || (version.is_reproducible && is_table_change(&entry.message))
         {
             return enabled_sinks;
         }
-        let Some((_, addressed)) = self.route(entry, skipping) else {
+        let Some((_, addressed)) = self.cx.route(entry, skipping) else {
             return enabled_sinks;
         };
 
@@ -48,21 +48,21 @@ impl GraphEvaluator {
     ) -> Result<bool, StopReason> {
         let skipped = async {
             for sink in sinks.iter() {
-                self.flows[sink].wait_until_skipped(seq).await;
+                self.cx.flows[sink].wait_until_skipped(seq).await;
             }
         };
         tokio::select! {
             biased;
             prepared = preparation => prepared.map(|()| true),
-            () = skipped, if self.is_in_turn && !sinks.is_empty() => {
-                self.status.set_reason(None);
+            () = skipped, if self.cx.is_in_turn && !sinks.is_empty() => {
+                self.cx.status.set_reason(None);
                 Ok(false)
             }
         }
     }
 
     fn skipping(&self, seq: u64, sinks: SinkSet) -> SinkSet {
-        sinks.filter(|sink| seq < self.flows[sink].skip_until())
+        sinks.filter(|sink| seq < self.cx.flows[sink].skip_until())
     }
 
     /// Settles an entry that waits at a step for those of the sinks that an operator has released
@@ -76,7 +76,7 @@ impl GraphEvaluator {
         output: &mut ChunkOutput<'_>,
     ) -> SinkSet {
         let seq = entry.seq;
-        let Some((is_raw, sinks)) = self.route(entry, enabled_sinks) else {
+        let Some((is_raw, sinks)) = self.cx.route(entry, enabled_sinks) else {
             return SinkSet::default();
         };
         let waiting = version.graph.downstream_sinks(step).intersection(sinks);
@@ -101,11 +101,8 @@ impl GraphEvaluator {
                 &mut self.out,
                 &mut self.counters,
             );
-            self.take_failures(
-                seq,
-                entry.replay.as_ref().and_then(|replay| replay.origin),
-                output,
-            );
+            let replay_of = entry.replay.as_ref().and_then(|replay| replay.origin);
+            self.take_failures(seq, replay_of, output);
             released = waiting;
         }
 
@@ -124,8 +121,8 @@ impl GraphEvaluator {
     }
 
     fn evictable_flows(&self, sinks: SinkSet) -> impl Iterator<Item = &FlowControl> {
-        let evictable = sinks.iter().filter(|_| self.may_evict);
-        evictable.map(|sink| &*self.flows[sink])
+        let evictable = sinks.iter().filter(|_| self.cx.may_evict);
+        evictable.map(|sink| &*self.cx.flows[sink])
     }
 }
 

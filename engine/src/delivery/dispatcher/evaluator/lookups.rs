@@ -10,7 +10,10 @@ use std::{collections::BTreeMap, time::Instant};
 
 use hermod_sdk::Message;
 
-use super::{ChunkOutput, GraphEvaluator, TURN, fetches::KeysByStep};
+use super::{
+    ChunkOutput, GraphEvaluator, TURN,
+    fetches::{KeysByStep, WaitReport},
+};
 use crate::{
     buffer::BufferEntry,
     dead_letter::crash_guard::{CrashEvidence, GuardedAttempt},
@@ -36,9 +39,12 @@ impl GraphEvaluator {
     ) -> Result<(), StopReason> {
         if self.is_settled(entry.seq, enabled_sinks) {
             // I14: its lookups are not repeated, so this run cannot tell how it was routed.
-            for (index, sink) in self.sinks.iter().enumerate() {
+            for (index, sink) in self.cx.sinks.iter().enumerate() {
                 if enabled_sinks.contains(index) {
-                    self.progress.outcomes().record_uncertain(sink, entry.seq);
+                    self.cx
+                        .progress
+                        .outcomes()
+                        .record_uncertain(sink, entry.seq);
                 }
             }
             return Ok(());
@@ -60,7 +66,7 @@ impl GraphEvaluator {
             self.evaluate_one(entry.clone(), version, sinks, output)
         }) {
             let needed = self.out.lookups.take_missing();
-            let mut report = self.fetches.report();
+            let mut report = WaitReport::begin(self.cx.status.clone());
 
             loop {
                 let waiting = sinks;
@@ -115,7 +121,8 @@ impl GraphEvaluator {
             by_step.entry(step).or_default().extend(keys);
         }
         for (step, keys) in by_step {
-            self.fetches.request(&version.graph, step, keys)?;
+            self.fetches
+                .request(&self.cx.workflow, &version.graph, step, keys)?;
         }
         Ok(())
     }
@@ -142,7 +149,8 @@ impl GraphEvaluator {
     }
 
     fn has_version(&self, entry: &BufferEntry, version: &GraphVersion) -> bool {
-        self.versions
+        self.cx
+            .versions
             .for_seq(entry.seq)
             .is_some_and(|own| std::ptr::eq(&raw const **own, version))
     }
@@ -162,9 +170,9 @@ impl GraphEvaluator {
                 break;
             }
             if !self.is_settled(entry.seq, enabled_sinks)
-                && let Some((is_raw, enabled_sinks)) = self.route(entry, enabled_sinks)
+                && let Some((is_raw, enabled_sinks)) = self.cx.route(entry, enabled_sinks)
             {
-                let attempt = match self.crash_watch.as_ref().zip(self.crash_key(entry)) {
+                let attempt = match self.watch_of(entry) {
                     // Never evaluate a message suspected of causing crashes out of turn.
                     Some((watch, key)) if watch.evidence(key).is_some() => continue,
                     Some((watch, key)) => Some(watch.attempt_now(CrashEvidence::none(key))),

@@ -26,8 +26,6 @@ const ENTRIES_MIN: usize = 64;
 pub(crate) struct EvaluatedPart {
     pub(super) chunk: EvaluatedChunk,
     pub(super) failures: Vec<FailedMessage>,
-    /// Sequence number of the first entry.
-    pub(super) first: u64,
     pub(super) gaps: RouteGaps,
     /// The sinks that still await this part.
     pub(crate) sinks: SinkSet,
@@ -177,7 +175,7 @@ async fn evaluate_parts(
 ) -> Result<(), StopReason> {
     // A workflow with a backlog queues for the processors like any other busy one.
     let mut is_busy = true;
-    while let Some(first) = entries.first().map(|entry| entry.seq) {
+    while !entries.is_empty() {
         // I9: a part is evaluated only once the one before it has been taken.
         let permit = parts.reserve().await.map_err(|_| StopReason::Cancelled)?;
         let evaluation = async move {
@@ -193,7 +191,6 @@ async fn evaluate_parts(
         permit.send(Ok(EvaluatedPart {
             chunk,
             failures,
-            first,
             gaps,
             sinks,
             is_last: entries.is_empty(),
