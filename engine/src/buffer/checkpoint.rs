@@ -46,7 +46,8 @@ pub(crate) struct Checkpointer {
     log: Option<DataLog>,
     workflow: Text,
     status: WorkflowStatusReporter,
-    handover: HandoverTerms,
+    /// Without it, a handover holds all keys.
+    handover: Option<HandoverTerms>,
     scope: Text,
     level: AcknowledgmentLevel,
     epoch: u64,
@@ -79,7 +80,7 @@ pub(crate) struct CheckpointSetup<'a> {
     pub(crate) log: Option<DataLog>,
     pub(crate) plan: &'a ExecutionPlan,
     pub(crate) status: WorkflowStatusReporter,
-    pub(crate) handover: HandoverTerms,
+    pub(crate) handover: Option<HandoverTerms>,
     pub(crate) scope: Text,
     pub(crate) epoch: u64,
     pub(crate) settled_bytes: usize,

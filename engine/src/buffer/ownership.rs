@@ -136,20 +136,37 @@ pub trait PositionReplica: Send + Sync + 'static {
 /// The keys of all messages that a buffer has yet to deliver, even after a crash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BacklogKeys {
-    /// Identifies the steps and settings that the keys were computed with.
-    pub(crate) definition: u64,
+    /// Identifies each set of steps and settings that the keys were computed with.
+    pub(crate) definitions: BTreeSet<u64>,
     /// The hashes of the keys. A sink that is missing may have any.
     pub(crate) sinks: BTreeMap<String, BTreeSet<u64>>,
 }
 
 impl BacklogKeys {
-    /// Returns the keys of two backlogs together, if they can be compared.
-    pub fn union(mut self, other: &Self) -> Option<Self> {
+    /// Returns the keys of two backlogs together, for the definitions that both have.
+    #[must_use]
+    pub fn union(mut self, other: &Self) -> Self {
+        self.definitions.retain(|it| other.definitions.contains(it));
+        self.add_keys(other);
+        self
+    }
+
+    /// Keeps what was known of the same backlog before an edit, because the next owner may still have
+    /// messages of those steps.
+    #[must_use]
+    pub fn following(mut self, earlier: Option<&Self>) -> Self {
+        if let Some(earlier) = earlier.filter(|it| !it.definitions.is_subset(&self.definitions)) {
+            self.definitions.extend(&earlier.definitions);
+            self.add_keys(earlier);
+        }
+        self
+    }
+
+    fn add_keys(&mut self, other: &Self) {
         self.sinks.retain(|sink, keys| {
             let more = other.sinks.get(sink);
             keys.extend(more.into_iter().flatten());
             more.is_some()
         });
-        (self.definition == other.definition).then_some(self)
     }
 }

@@ -2,7 +2,7 @@
 
 use hermod_sdk::{Message, Operation, SinkFactory, SinkOrdering, fingerprint};
 
-use super::{ExecutionPlan, LaneKey, LaneRoute, SafetyChecks, SinkPlan};
+use super::{ExecutionPlan, GraphDocument, LaneKey, LaneRoute, SafetyChecks, SinkPlan};
 
 #[derive(Clone)]
 pub(crate) struct OrderingKey {
@@ -17,14 +17,14 @@ pub(crate) struct OrderingKey {
 }
 
 impl ExecutionPlan {
-    /// Returns a fingerprint of all that gives messages their keys, if a next owner may deliver the
-    /// keys that a former one no longer has.
-    pub(crate) fn handover_definition(&self) -> Option<u64> {
+    /// Returns a fingerprint of all that gives the messages of some steps their keys, if a next owner may
+    /// deliver the keys that a former one no longer has.
+    pub(crate) fn handover_definition(&self, steps: &GraphDocument) -> Option<u64> {
         if !self.options.isolates_keys || self.sinks.iter().any(|sink| self.is_step(sink)) {
             return None;
         }
 
-        let mut graph = serde_json::to_value(&self.graph).ok()?;
+        let mut graph = serde_json::to_value(steps).ok()?;
         graph.sort_all_objects();
         let definitions = self.sinks.iter().map(|sink| {
             let definition = self

@@ -17,12 +17,12 @@ const AS_IS: &str = ".team = .team";
 
 const SPLIT: &str = ". = map_values(unnest!(.items)) -> |part| { part.items }";
 
-async fn stop(workflow: &Workflow) {
+pub(super) async fn stop(workflow: &Workflow) {
     workflow.abort();
     workflow.ended().await;
 }
 
-fn set_steps(scenario: &mut KeyedScenario, programs: &[&str]) {
+pub(super) fn set_steps(scenario: &mut KeyedScenario, programs: &[&str]) {
     let graph = &mut scenario.plan.graph;
     graph.nodes.truncate(2);
     graph.edges.clear();
@@ -38,7 +38,7 @@ fn set_steps(scenario: &mut KeyedScenario, programs: &[&str]) {
     graph.edges.push(edge(&last, "to-out", ""));
 }
 
-fn message(n: usize, team: &str) -> Message {
+pub(super) fn message(n: usize, team: &str) -> Message {
     Message::new(
         n.to_string(),
         json!({"n": n, "team": team, "city": format!("city {team}")}).to_string(),

@@ -11,12 +11,13 @@ use hermod_engine::{
     AcknowledgmentLevel, Engine, OwnerFenced, PositionReplica, Workflow, WorkflowPlan,
     internal::BacklogKeys,
 };
-use hermod_sdk::{Message, Position, RequestFailure::Answered};
+use hermod_sdk::{Message, Position, RequestFailure::Answered, RequestUnit};
 use hermod_testkit::{is_long_run, sweep_seeds};
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use tokio::time::sleep;
 
 use super::{
+    edits::{message, set_steps, stop},
     limits,
     per_key::{KeyedScenario, UNITS, check_order, until},
     run::{runtime, with_ticking_clock},
@@ -30,11 +31,21 @@ use crate::{
 const KEYS: usize = 10;
 
 /// Shows the next owner the run that drains the former owner's backlog.
-struct FormerOwner(Mutex<Workflow>);
+struct FormerOwner {
+    run: Mutex<Workflow>,
+    keys: Mutex<Option<BacklogKeys>>,
+}
 
 impl FormerOwner {
+    fn new(run: Workflow) -> Self {
+        Self {
+            run: Mutex::new(run),
+            keys: Mutex::default(),
+        }
+    }
+
     fn run(&self) -> Workflow {
-        self.0.lock().unwrap().clone()
+        self.run.lock().unwrap().clone()
     }
 }
 
@@ -51,7 +62,12 @@ impl PositionReplica for FormerOwner {
     }
 
     async fn keys_of_previous_owners(&self, _: &str) -> Option<BacklogKeys> {
-        self.run().backlog_keys().await
+        let found = self.run().backlog_keys().await;
+        let mut keys = self.keys.lock().unwrap();
+        if let Some(found) = found {
+            *keys = Some(found.following(keys.as_ref()));
+        }
+        keys.clone()
     }
 }
 
@@ -130,7 +146,7 @@ fn play(seed: u64) {
         // The drain may end before its last checkpoint, and the orphan then repeats messages.
         let first_run = service.state().accepted.len();
 
-        let former = Arc::new(FormerOwner(Mutex::new(first)));
+        let former = Arc::new(FormerOwner::new(first));
         let mut ownership = MemoryCheckpointStore::default().ownership(2, 2);
         ownership.replica = former.clone();
         let next = engines[1]
@@ -138,7 +154,7 @@ fn play(seed: u64) {
             .await
             .unwrap();
 
-        *former.0.lock().unwrap() = drain_orphan(&engines[0], &scenario).await;
+        *former.run.lock().unwrap() = drain_orphan(&engines[0], &scenario).await;
         until(&next, || {
             healthy.iter().all(|n| service.state().accepted.contains(n))
         })
@@ -167,4 +183,58 @@ fn play(seed: u64) {
 #[test]
 fn i13_a_failing_key_does_not_hold_up_the_next_owner() {
     sweep_seeds(if is_long_run() { 100 } else { 6 }).for_each(play);
+}
+
+#[test]
+fn i13_edits_during_a_handover_hold_only_the_keys_that_they_give_to_the_backlog() {
+    let service = KeyedService::new(RequestUnit::Message, 1000);
+    let mut scenario = KeyedScenario::new(&service, 0, 4);
+    scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+    scenario.set_edition(3);
+    scenario.set("shard_key", "team");
+    scenario.source.add([message(0, "A"), message(10, "B")]);
+    service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
+
+    let next_dir = tempfile::tempdir().unwrap();
+    let logs = [scenario.dir.path(), next_dir.path()].map(open_log);
+    runtime().block_on(with_ticking_clock(async {
+        let engines = (logs.each_ref()).map(|log| limits::engine(log, scenario.limits));
+        let ownership = MemoryCheckpointStore::default().ownership(1, 1);
+        let first = engines[0].start_owned(scenario.plan.clone(), ownership);
+        let first = first.await.unwrap();
+        until(&first, || first.flows()[0].parked == 1).await;
+        first.drain(Duration::from_secs(5)).await;
+
+        let former = Arc::new(FormerOwner::new(first));
+        let source = MemorySource::new([]);
+        scenario.plan.source = pull_source(&source);
+        let edits = [
+            (".n = .n", "A"),
+            (r#"if .team == "A" { .team = "C" }"#, "C"),
+            (r#"if .team == "A" { .team = "D" }"#, "D"),
+        ];
+        for (round, (step, team)) in (2..).zip(edits) {
+            stop(&former.run()).await;
+            service.state().in_flight.clear();
+            set_steps(&mut scenario, &[step]);
+            source.add([message(10 * round, team), message(10 * round + 1, "B")]);
+
+            let mut ownership = MemoryCheckpointStore::default().ownership(round as u64, 2);
+            ownership.replica = former.clone();
+            let next = engines[1].start_owned(scenario.plan.clone(), ownership);
+            let next = next.await.unwrap();
+            *former.run.lock().unwrap() = drain_orphan(&engines[0], &scenario).await;
+            let has_passed = || service.state().accepted.contains(&(10 * round + 1));
+            until(&next, has_passed).await;
+            sleep(Duration::from_secs(10)).await;
+
+            if round == 4 {
+                assert_eq!(service.state().accepted, [10, 21, 31, 41]);
+                service.fail(|_| None);
+                until(&next, || service.state().accepted.len() == 8).await;
+                assert_eq!(service.state().accepted[4], 0);
+            }
+            stop(&next).await;
+        }
+    }));
 }

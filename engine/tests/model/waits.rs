@@ -226,3 +226,16 @@ fn i14_outage_at_the_end_of_the_input_blames_no_key() {
         });
     }
 }
+
+#[test]
+fn i13_a_healthy_key_leaves_the_last_batches_however_many_of_their_keys_fail() {
+    let service = KeyedService::new(RequestUnit::Batch, 40);
+    let mut scenario = scenario(&service, 40, 3);
+    scenario.plan.source = pull_source(&scenario.source.clone().finite());
+    service.fail(|numbers| (numbers != [1]).then_some(Answered));
+
+    let accepted = scenario.run(async |workflow| {
+        until(workflow, || !service.state().accepted.is_empty()).await;
+    });
+    assert_eq!(accepted, [1]);
+}

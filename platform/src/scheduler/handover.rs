@@ -151,7 +151,7 @@ pub(super) async fn older_keys(
         .ok()?
         .into_iter();
     let first = older.next()?.keys?;
-    older.try_fold(first, |keys, record| keys.union(&record.keys?))
+    older.try_fold(first, |keys, record| Some(keys.union(&record.keys?)))
 }
 
 async fn older_backlogs(
@@ -178,6 +178,7 @@ pub(super) async fn record_keys(context: &PlatformContext, drain: &Workflow, str
     let Some((object, record)) = records.find(|(_, record)| record.stream == stream) else {
         return;
     };
+    let keys = keys.map(|keys| keys.following(record.keys.as_ref()));
     if record.passes_on_dead_letters || keys.is_none() || record.keys == keys {
         return;
     }

@@ -3,45 +3,50 @@
 //! A former owner knows its keys once a checkpoint has parked all that is left of its backlog. A crash
 //! then repeats no message of another key.
 
-use std::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use super::Checkpointer;
 use crate::buffer::ownership::{BacklogKeys, PositionReplica};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
+/// Fingerprints of the steps and settings that give messages their keys.
+#[derive(Clone)]
 pub(crate) struct HandoverTerms {
-    /// Identifies the keys of the newest messages. Without it, a handover holds all keys.
-    pub(crate) definition: Option<u64>,
-    /// Whether all messages in the buffer have such keys.
-    pub(crate) has_one_version: bool,
+    /// Those of the messages in the buffer. A former owner's keys must be known for each.
+    pub(crate) needed: BTreeSet<u64>,
+    /// Those for which this run finds the keys of its parked messages.
+    pub(crate) offered: BTreeSet<u64>,
 }
 
 impl Checkpointer {
     /// Returns the keys that are left of the backlog. The workflow must not accept messages.
     pub(crate) async fn backlog_keys(&self) -> Option<BacklogKeys> {
-        let definition = self.handover.definition?;
+        let terms = self.handover.as_ref()?;
         let (_, end) = self.buffer.bounds();
         let last = self.last_checkpoint.lock().await;
 
-        let sinks = self
+        let sinks: BTreeMap<String, BTreeSet<u64>> = self
             .sinks
             .iter()
             .zip(last.cursors.iter().zip(&last.parked_keys))
             .filter(|(_, (cursor, _))| **cursor >= end)
-            .filter_map(|(sink, (_, keys))| Some((sink.to_string(), keys.clone()?)));
-        Some(BacklogKeys {
-            definition,
-            sinks: sinks.collect(),
+            .filter_map(|(sink, (_, keys))| Some((sink.to_string(), keys.clone()?)))
+            .collect();
+        (!sinks.is_empty()).then(|| BacklogKeys {
+            definitions: terms.offered.clone(),
+            sinks,
         })
     }
 
     pub(super) async fn wait_for_previous_owners(&self, replica: &dyn PositionReplica) {
-        let is_by_key = self.handover.definition.is_some() && self.handover.has_one_version;
         tokio::select! {
             biased;
             () = replica.wait_for_previous_owners(self.buffer.stream()) => {}
-            () = self.follow_earlier_keys(replica), if is_by_key => {}
+            () = self.follow_earlier_keys(replica), if self.handover.is_some() => {}
         }
         self.progress.set_blocked(false);
     }
@@ -50,7 +55,8 @@ impl Checkpointer {
     async fn follow_earlier_keys(&self, replica: &dyn PositionReplica) {
         loop {
             if let Some(mut earlier) = replica.keys_of_previous_owners(self.buffer.stream()).await
-                && Some(earlier.definition) == self.handover.definition
+                && let Some(terms) = &self.handover
+                && terms.needed.is_subset(&earlier.definitions)
             {
                 for (index, sink) in self.sinks.iter().enumerate() {
                     if let Some(keys) = earlier.sinks.remove(&**sink) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::reauthenticating::ReauthenticatingLookups;
 use crate::{
+    buffer::checkpoint::HandoverTerms,
     graph::CompiledGraph,
     observe::counters::{EdgeCount, GraphCounters, GraphCounts, StepCount},
     plan::LookupSource,
@@ -27,11 +28,13 @@ pub(crate) struct GraphVersions {
     all: Arc<[Arc<GraphVersion>]>,
     /// The end of the last version whose steps the current ones cannot replace.
     pub(crate) locked_until: u64,
-    /// Whether the last version is known to have the plan's steps. An orphaned buffer's may not.
-    pub(crate) ends_with_plan: bool,
+    pub(crate) handover: Option<HandoverTerms>,
 }
 
 impl GraphVersions {
+    /// Where a version begins that only the next owner's messages have.
+    pub(crate) const NEXT_OWNER: u64 = u64::MAX;
+
     /// Creates the set from versions in ascending order of their first sequence number.
     pub(crate) fn new(versions: Vec<(u64, Arc<CompiledGraph>)>) -> Self {
         let version = |(from, graph): (u64, Arc<CompiledGraph>)| {
@@ -48,7 +51,7 @@ impl GraphVersions {
         Self {
             all: versions.into_iter().map(version).collect(),
             locked_until: 0,
-            ends_with_plan: false,
+            handover: None,
         }
     }
 
@@ -100,7 +103,7 @@ impl GraphVersions {
 
     /// Returns the version under which new messages are accepted.
     pub(crate) fn current(&self) -> Option<&Arc<GraphVersion>> {
-        self.all.last()
+        self.for_seq(Self::NEXT_OWNER - 1)
     }
 
     /// Returns the counts for the steps and edges of the current version, including messages

@@ -15,7 +15,7 @@ use super::{
 use crate::{
     buffer::{
         WorkflowBuffer,
-        checkpoint::{CheckpointSetup, Checkpointer, HandoverTerms},
+        checkpoint::{CheckpointSetup, Checkpointer},
         intents::SinkIntents,
         outcomes::{OutcomeLedger, stored_skips},
         progress::DeliveryProgress,
@@ -179,12 +179,7 @@ fn checkpointer(
         log,
         plan,
         status: shared.status.clone(),
-        handover: HandoverTerms {
-            definition: plan
-                .handover_definition()
-                .filter(|_| shared.versions.ends_with_plan),
-            has_one_version: shared.versions.since(0).len() == 1,
-        },
+        handover: shared.versions.handover.clone(),
         scope: shared.scope.clone(),
         epoch: shared.epoch,
         settled_bytes: limits.settled_bytes,

@@ -10,7 +10,7 @@ use hermod_wal::{Batch, Log};
 
 use super::{StartError, compile, corrupt};
 use crate::{
-    buffer::former_steps::StoredGraph,
+    buffer::{checkpoint::HandoverTerms, former_steps::StoredGraph},
     delivery::dispatcher::GraphVersions,
     graph::{backlog_obstacle, stateful_kind},
     plan::{ExecutionPlan, GraphDocument},
@@ -128,14 +128,29 @@ impl GraphHistory {
             compiled.push((*from, Arc::new(graph)));
         }
 
+        let handover = self.handover_terms(plan);
+        // I4: an orphaned buffer finds the keys that the next owner's steps would give its messages.
+        if handover.is_some() && self.versions.values().next_back() != Some(&plan.graph) {
+            compiled.push((GraphVersions::NEXT_OWNER, Arc::new(current)));
+        }
+
         let mut versions = GraphVersions::new(compiled);
-        versions.ends_with_plan = self.versions.values().next_back() == Some(&plan.graph);
+        versions.handover = handover;
         for (document, end) in self.versions.values().zip(self.versions.keys().skip(1)) {
             if backlog_obstacle(document, &plan.graph).is_some() {
                 versions.locked_until = *end;
             }
         }
         Ok(versions)
+    }
+
+    fn handover_terms(&self, plan: &ExecutionPlan) -> Option<HandoverTerms> {
+        let definition = |steps: &GraphDocument| plan.handover_definition(steps);
+        let latest = [self.versions.values().next_back()?, &plan.graph];
+        Some(HandoverTerms {
+            needed: (self.versions.values().map(definition)).collect::<Option<_>>()?,
+            offered: latest.into_iter().map(definition).collect::<Option<_>>()?,
+        })
     }
 
     /// Adds the registers to the takeover's write.

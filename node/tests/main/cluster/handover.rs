@@ -211,6 +211,16 @@ fn i13_next_owner_holds_only_the_key_that_the_former_one_still_has() {
     send_as("healthy", 3);
     wait_for_all(&[3]);
 
+    // After an edit, the former owner finds its keys anew.
+    let next = cluster.wait_for_owner();
+    let epoch =
+        || cluster.get(cluster.running_node(next), "/api/workflows/orders/status")["epoch"].clone();
+    let before = epoch();
+    cluster.set_workflow_key(next, "orders", "shard_key", "account".into());
+    wait_for("the next run", || epoch().as_u64() > before.as_u64());
+    send(&cluster, &json!({"account": "healthy", "n": 4}).to_string());
+    wait_for_all(&[3, 4]);
+
     is_broken.store(false, Ordering::SeqCst);
-    wait_for_all(&[3, 1, 2]);
+    wait_for_all(&[3, 4, 1, 2]);
 }

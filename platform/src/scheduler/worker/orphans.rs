@@ -57,6 +57,17 @@ struct OrphanDrain {
     stream: String,
     /// The documents that it was started with.
     bundle: Value,
+    /// Whether it has known which keys are left, so that the next owner delivers the others.
+    has_known_keys: bool,
+}
+
+impl OrphanDrain {
+    /// Returns whether it must start again with these documents. After any edit, the next owner needs to
+    /// know which keys the new steps give the messages that are left.
+    fn is_outdated_by(&self, bundle: &Value) -> bool {
+        BundleRef::from(bundle).sinks_section() != BundleRef::from(&self.bundle).sinks_section()
+            || (self.has_known_keys && *bundle != self.bundle)
+    }
 }
 
 /// Drains this node's orphaned backlogs.
@@ -125,10 +136,11 @@ impl OrphanDrainer {
     }
 
     /// Applies changes to the running drains, so that fixing or resuming a sink unblocks them too.
-    async fn refresh_drains(&self) {
+    async fn refresh_drains(&mut self) {
         let (context, registry) = (&self.context, self.context.registry());
-        for drain in self.drains.values() {
+        for drain in self.drains.values_mut() {
             context.engine.sync_paused_sinks(&drain.workflow);
+            drain.has_known_keys |= drain.workflow.backlog_keys().await.is_some();
             handover::record_keys(context, &drain.workflow, &drain.stream).await;
             let id = drain.workflow.id();
             let Ok(Some(entity)) = registry.find(ObjectKind::Workflow, id).await else {
@@ -137,10 +149,8 @@ impl OrphanDrainer {
             let bundle = registry.bundle_of(&entity.document).await;
             let lost_marker = lost_marker_key(id, &drain.stream);
             let lost_marker = context.local_object(&lost_marker).await;
-            if bundle.is_ok_and(|bundle| {
-                BundleRef::from(&bundle).sinks_section()
-                    != BundleRef::from(&drain.bundle).sinks_section()
-            }) || matches!(lost_marker, Ok(Some(_)))
+            if bundle.is_ok_and(|bundle| drain.is_outdated_by(&bundle))
+                || matches!(lost_marker, Ok(Some(_)))
             {
                 drain.workflow.abort();
             }
@@ -263,6 +273,7 @@ impl OrphanDrainer {
             workflow: workflow.clone(),
             stream: backlog.stream.clone(),
             bundle,
+            has_known_keys: false,
         };
         self.drains.insert(backlog.scope.clone(), drain);
         let scope = backlog.scope.clone();

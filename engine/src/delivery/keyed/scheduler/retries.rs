@@ -24,7 +24,7 @@ const REFUSALS_BEFORE_SPLIT: u32 = 5;
 /// Fewer refusals suffice after this time, because retries are then far apart.
 const REFUSAL_PATIENCE: Duration = Duration::from_secs(5);
 
-/// The most keys that are taken out of their batches until a request succeeds.
+/// The most keys that are taken out of their batches until a request succeeds, if new ones can still come.
 const TRIAL_KEYS_MAX: u32 = 3;
 
 impl KeyScheduler {
@@ -157,7 +157,7 @@ impl KeyScheduler {
         } else if self.must_yield(&request, now) {
             self.yield_to_barrier(request, now);
         } else {
-            self.release_trial_key(&mut request, now);
+            self.release_trial_key(&mut request, wait, now);
             self.retry_or_evict(request, due, now);
         }
     }
@@ -278,10 +278,11 @@ impl KeyScheduler {
 
     /// If every waiting key is in a refused batch, nothing shows whether the service works. One key
     /// then leaves its batch, and is tried by itself.
-    fn release_trial_key(&mut self, request: &mut KeyedRequest, now: Instant) {
+    fn release_trial_key(&mut self, request: &mut KeyedRequest, wait: SinkWait, now: Instant) {
+        let must_try_all = self.options.isolates_keys && wait != SinkWait::Nothing;
         let is_needed = !request.is_uncertain
             && is_persistently_refused(request, now)
-            && self.trial_keys < TRIAL_KEYS_MAX
+            && (must_try_all || self.trial_keys < TRIAL_KEYS_MAX)
             && self.queues.ready().next().is_none();
         let first = request.first().key;
         let other = request
