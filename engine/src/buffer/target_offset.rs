@@ -6,12 +6,12 @@
 use std::ops::Range;
 
 use hermod_sdk::{
-    Text,
+    CommittedOffset, Text,
     internal::{OffsetLoss, OffsetWatch, TargetObserver},
 };
 use prometheus::IntCounterVec;
 
-use crate::primitives::mutex::Mutex;
+use crate::{primitives::mutex::Mutex, tables::losses::TargetCommits};
 
 #[derive(Debug)]
 pub(crate) struct TargetOffset {
@@ -113,6 +113,22 @@ impl TargetOffset {
             state.since = loss.confirmed + 1;
             self.watch.reset(loss.found);
         }
+    }
+
+    /// Sums up the offsets in the target, if its sink is one that keeps those of all buffers.
+    pub(crate) fn commits(&self, offsets: &[CommittedOffset]) -> Option<TargetCommits> {
+        let state = self.state.lock();
+        let sum = |is_own: bool| {
+            let chosen = (offsets.iter()).filter(|it| (it.stream == self.stream) == is_own);
+            chosen.map(|offset| offset.last + 1).sum()
+        };
+        (state.location != 0).then(|| TargetCommits {
+            target: state.confirmed_fingerprint,
+            stream: self.stream.to_string(),
+            own: sum(true),
+            others: sum(false),
+            has_moved: false,
+        })
     }
 
     /// Returns whether messages from this one on were all meant for the current target.

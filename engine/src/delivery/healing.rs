@@ -10,7 +10,7 @@
 //! | Is recent | Healing, then healed | Goes on afterward |
 //! | Is older | Waiting, until a user heals or accepts it | Waits |
 //!
-//! A state is durable before the sink acts on it.
+//! A state is durable before the sink acts on it. The messages of a former owner's buffer can only be marked.
 
 mod commit_times;
 mod repeat;
@@ -63,7 +63,29 @@ impl<'a> TargetGuard<'a> {
 
     /// Notes that whatever is not committed yet will be committed later than now.
     pub(super) fn note_time(&mut self) {
-        self.commits.note(self.offset.watch().confirmed());
+        let confirmed = self.offset.watch().confirmed();
+        self.commits.note(confirmed);
+
+        let SinkDelivery { id, tables, .. } = self.delivery;
+        let own = confirmed.map_or(0, |last| last + 1);
+        tables.tracker().record_own_commits(id, own);
+    }
+
+    /// Marks the loss of a former buffer's messages, by the offsets that the sink has just read.
+    pub(super) async fn compare_offsets(&self, sink: &mut dyn Sink) -> Result<(), StopReason> {
+        let SinkDelivery { id, tables, .. } = self.delivery;
+        if let Some(found) = self.offset.commits(sink.committed())
+            && tables.tracker().compare_commits(id, found)
+        {
+            self.count_loss();
+        }
+        tables.save_marks().await
+    }
+
+    fn count_loss(&self) {
+        let delivery = self.delivery;
+        let losses = &delivery.reporter.metrics.target_losses;
+        (losses.with_label_values(&[&*delivery.workflow, &*delivery.id])).inc();
     }
 
     /// Reads the offset of a target that has had no commit for a while. Returns when to do that next.
@@ -80,6 +102,11 @@ impl<'a> TargetGuard<'a> {
     }
 
     fn next_check(&self) -> Option<Instant> {
+        let SinkDelivery { id, tables, .. } = self.delivery;
+        if tables.tracker().shares_target(id) {
+            return Some(self.checked_at + self.check_interval());
+        }
+
         let within = Duration::from_millis(self.delivery.healing.within_ms?);
         let latest_commit = self.commits.latest()?;
         let due = self.checked_at.max(latest_commit) + self.check_interval();
@@ -99,7 +126,8 @@ impl<'a> TargetGuard<'a> {
             Err(error) if error.kind().policy() == ErrorPolicy::Stop => {
                 Err(self.delivery.stop_for(&error, "read its offset"))
             }
-            _ => Ok(()),
+            Err(_) => Ok(()),
+            Ok(()) => self.compare_offsets(sink).await,
         }
     }
 
@@ -114,6 +142,7 @@ impl<'a> TargetGuard<'a> {
         let tracker = delivery.tables.tracker();
         let next = next.unwrap_or_else(|| delivery.progress.cursors()[delivery.index]);
 
+        let has_gone_back = self.offset.watch().loss().is_some();
         while let Some(found) = self.offset.watch().loss() {
             let seqs = self.offset.hold(found, next);
             tracker.forget_committed(&delivery.id);
@@ -151,6 +180,10 @@ impl<'a> TargetGuard<'a> {
         delivery.tables.save_marks().await?;
         self.offset.release();
         delivery.progress.notify_moved();
+
+        if has_gone_back && tracker.shares_target(&delivery.id) {
+            self.check(sink).await?;
+        }
         Ok(())
     }
 
@@ -172,13 +205,7 @@ impl<'a> TargetGuard<'a> {
             });
 
         let mut lost = known.unwrap_or_else(|| {
-            let labels = [&*delivery.workflow, &*delivery.id];
-            delivery
-                .reporter
-                .metrics
-                .target_losses
-                .with_label_values(&labels)
-                .inc();
+            self.count_loss();
             let mut loss = TargetLoss::new(
                 self.first_state(seqs.start, survey),
                 clock::now_ms().cast_unsigned(),

@@ -51,6 +51,7 @@ impl<'a> SequentialWriter<'a> {
                 delivery.reconcile_offset(&mut *sink).await?;
             }
             if let Some(guard) = &mut self.guard {
+                Box::pin(guard.compare_offsets(&mut *sink)).await?;
                 Box::pin(guard.recover(&mut *sink, None)).await?;
             }
             if Box::pin(self.write_parked(&mut *sink, parked.as_mut())).await?

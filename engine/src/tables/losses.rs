@@ -16,6 +16,34 @@ pub(super) struct SinkLosses {
     pub(super) latest: Option<LostMessages>,
     /// The open mark of a workflow without tables. A later loss that is healed leaves it in place.
     pub(super) marked: Option<TargetLoss>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) commits: Option<TargetCommits>,
+}
+
+/// How far a target has committed each of a workflow's buffers. A buffer checks only its own offset, so
+/// this reveals the loss of a former owner's messages.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct TargetCommits {
+    /// A fingerprint of the target.
+    pub(crate) target: u64,
+    pub(crate) stream: String,
+    /// The sequence number after the offset of `stream`.
+    pub(crate) own: u64,
+    /// The sum of that for all other streams.
+    pub(crate) others: u64,
+    /// Whether the workflow has had another buffer, which may still be delivered.
+    pub(crate) has_moved: bool,
+}
+
+impl TargetCommits {
+    /// Returns whether the same target has gone back in a buffer that is no longer the current one.
+    pub(super) fn lacks(&self, earlier: &Self) -> bool {
+        if self.stream == earlier.stream {
+            self.others < earlier.others
+        } else {
+            self.own + self.others < earlier.own + earlier.others
+        }
+    }
 }
 
 /// A loss, with where its messages are.

@@ -1,8 +1,14 @@
 //! Notices when a target has lost changes that it had committed (I12).
 
+use hermod_model::operations::{HealingObstacle, TargetLoss, TargetLossState};
 use hermod_sdk::CommittedOffset;
 
-use super::{SaveUrgency, TableTracker, stored::ConfirmedOffset};
+use super::{
+    SaveUrgency, TableTracker,
+    losses::{TargetCommits, now_ms},
+    state::TrackerState,
+    stored::ConfirmedOffset,
+};
 use crate::primitives::clock;
 
 /// Minimum interval at which newer offsets alone cause the status to be stored.
@@ -11,19 +17,63 @@ const OFFSET_SAVE_INTERVAL_MS: i64 = 60_000;
 impl TableTracker {
     /// Records that a sink's target has committed a stream up to `seq`.
     pub(crate) fn record_committed(&self, sink: &str, stream: &str, seq: u64) {
-        let (mut state, now_ms) = (self.state.lock(), clock::now_ms());
+        let mut state = self.state.lock();
         let is_listed = state.is_listed;
         let Some(offset) = state.sinks.get_mut(sink).filter(|_| is_listed) else {
             return;
         };
         let stream = stream.to_owned();
         *offset = Some(ConfirmedOffset { stream, seq });
-        state.has_newer_offsets = true;
-        if now_ms - state.offsets_touched_ms >= OFFSET_SAVE_INTERVAL_MS {
-            state.offsets_touched_ms = now_ms;
-            drop(state);
-            self.include_offsets();
+        state.note_newer_offset();
+    }
+
+    /// The same for a workflow without tables, given the number after the offset of its current buffer.
+    pub(crate) fn record_own_commits(&self, sink: &str, own: u64) {
+        let mut state = self.state.lock();
+        let losses = state.losses.get_mut(sink);
+        if let Some(commits) = losses.and_then(|losses| losses.commits.as_mut())
+            && std::mem::replace(&mut commits.own, own) != own
+        {
+            state.note_newer_offset();
         }
+    }
+
+    /// Compares a target's commits with the known ones. Returns whether it has lost messages of a former
+    /// buffer, which is then marked (I17).
+    pub(crate) fn compare_commits(&self, sink: &str, mut found: TargetCommits) -> bool {
+        let mut state = self.state.lock();
+        if state.is_listed {
+            // Its tables are checked by `check_committed`, and doubted if a buffer is left behind.
+            if let Some(losses) = state.losses.get_mut(sink) {
+                losses.commits = None;
+            }
+            return false;
+        }
+
+        let losses = state.losses.entry(sink.to_owned()).or_default();
+        let known = losses.commits.take();
+        found.has_moved =
+            (known.as_ref()).is_some_and(|it| it.has_moved || it.stream != found.stream);
+        let is_changed = known.as_ref() != Some(&found);
+        let has_lost =
+            known.is_some_and(|known| known.target == found.target && found.lacks(&known));
+        losses.commits = Some(found);
+
+        if has_lost {
+            let mut loss = TargetLoss::new(TargetLossState::Marked, now_ms());
+            loss.obstacle = Some(HealingObstacle::NotRetained);
+            state.mark_loss(sink, loss);
+        } else if is_changed {
+            state.touch(SaveUrgency::Eventually);
+        }
+        has_lost
+    }
+
+    /// Returns whether a former owner may deliver its backlog to a sink's target at any time.
+    pub(crate) fn shares_target(&self, sink: &str) -> bool {
+        let state = self.state.lock();
+        let commits = state.losses.get(sink).and_then(|it| it.commits.as_ref());
+        state.may_strand_changes && commits.is_some_and(|commits| commits.has_moved)
     }
 
     /// Makes the next save include the latest offsets.
@@ -56,6 +106,17 @@ impl TableTracker {
             .is_some()
         {
             state.mark_unknown_loss(sink);
+        }
+    }
+}
+
+impl TrackerState {
+    fn note_newer_offset(&mut self) {
+        let now_ms = clock::now_ms();
+        self.has_newer_offsets = now_ms - self.offsets_touched_ms < OFFSET_SAVE_INTERVAL_MS;
+        if !self.has_newer_offsets {
+            self.offsets_touched_ms = now_ms;
+            self.touch(SaveUrgency::Eventually);
         }
     }
 }

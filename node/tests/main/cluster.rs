@@ -24,6 +24,7 @@ mod recovery;
 mod replacement;
 mod resend_job;
 mod restored_disks;
+mod restored_target;
 mod secret;
 mod snapshot_blocks;
 mod stragglers;

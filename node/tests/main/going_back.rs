@@ -15,6 +15,12 @@ use crate::{
     process::{hermod, text, wait_for},
 };
 
+pub(crate) const BACK_UP: &str = "DROP TABLE IF EXISTS old_events; DROP TABLE IF EXISTS old_tokens; \
+     CREATE TABLE old_events AS SELECT * FROM events; CREATE TABLE old_tokens AS SELECT * FROM hermod_tokens";
+
+pub(crate) const RESTORE: &str = "BEGIN; DELETE FROM hermod_tokens; INSERT INTO hermod_tokens SELECT * FROM old_tokens; \
+     DELETE FROM events; INSERT INTO events SELECT * FROM old_events; COMMIT";
+
 /// A node with the workflow `copy`, whose sink is `out`.
 pub(crate) struct Site {
     pub(crate) platform: TestPlatform,

@@ -15,7 +15,7 @@ use crate::{documents::webhook_to_file, http::TestHttpClient, process::wait_for}
 const WORKFLOW: &str = "/api/workflows/orders";
 
 /// Drains a node, and returns the next owner.
-fn drain(cluster: &NodeProcessCluster, node: usize) -> usize {
+pub(super) fn drain(cluster: &NodeProcessCluster, node: usize) -> usize {
     cluster.post(&format!("/api/workers/{}/drain", NAMES[node]), &json!({}));
     wait_for("another owner", || {
         Some(cluster.wait_for_owner()).filter(|owner| *owner != node)

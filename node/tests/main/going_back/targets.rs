@@ -5,7 +5,7 @@ use std::process::Command;
 use hermod_testkit::{DatabaseServer as _, MariaDbTestServer, PostgresTestServer};
 use serde_json::{Value, json};
 
-use super::{Site, bundle, wait_for_rows};
+use super::{BACK_UP, RESTORE, Site, bundle, wait_for_rows};
 use crate::{
     platform::{
         alert_rules::{AlertState, TARGET_ALERTS, wait_for_alerts},
@@ -63,19 +63,11 @@ impl<'a> Target<'a> {
     }
 
     fn back_up(&self) {
-        (self.sql)(
-            "DROP TABLE IF EXISTS old_events; DROP TABLE IF EXISTS old_tokens; \
-             CREATE TABLE old_events AS SELECT * FROM events; CREATE TABLE old_tokens AS SELECT * FROM hermod_tokens",
-        )
-        .unwrap();
+        (self.sql)(BACK_UP).unwrap();
     }
 
     fn restore(&self) {
-        (self.sql)(
-            "BEGIN; DELETE FROM hermod_tokens; INSERT INTO hermod_tokens SELECT * FROM old_tokens; \
-             DELETE FROM events; INSERT INTO events SELECT * FROM old_events; COMMIT",
-        )
-        .unwrap();
+        (self.sql)(RESTORE).unwrap();
     }
 
     /// Has the target commit two more messages, and lose them.

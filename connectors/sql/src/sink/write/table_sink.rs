@@ -409,7 +409,11 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         let mut session = self.take_session().await?;
         let SqlSinkSetup { cx, limit, .. } = &*self.setup;
         let empty = cx.empty_batch();
-        timeout(*limit, read_committed(&mut session.store, cx, &empty))
+        let read = async {
+            read_committed(&mut session.store, cx, &empty).await?;
+            session.store.acquire_offsets(cx).await
+        };
+        self.committed = timeout(*limit, read)
             .await
             .map_err(|_| timed_out("reading the sink's offset", *limit))??;
 
@@ -427,7 +431,7 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         }
     }
 
-    /// Returns the committed offsets that were found on opening.
+    /// Returns the committed offsets that were found on opening, or by the latest check.
     pub fn committed(&self) -> &[CommittedOffset] {
         &self.committed
     }

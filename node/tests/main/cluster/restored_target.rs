@@ -1,0 +1,97 @@
+//! A target loses the messages of a file buffer that its workflow has left on another node.
+
+use std::{thread::sleep, time::Duration};
+
+use hermod_testkit::{DatabaseServer as _, PostgresTestServer};
+use serde_json::json;
+
+use super::{NodeProcessCluster, handover::send, next_owner::drain};
+use crate::{
+    documents::webhook_to_file,
+    going_back::{BACK_UP, RESTORE, wait_for_rows},
+    process::wait_for,
+};
+
+const STATUS: &str = "/api/workflows/orders/status";
+
+/// A little more than the time between two checks of the offsets.
+const CHECK_INTERVAL: Duration = Duration::from_secs(62);
+
+fn with_cluster(test: impl FnOnce(&mut NodeProcessCluster, &dyn Fn(&str), &dyn Fn(&str))) {
+    let server = PostgresTestServer::shared();
+    let database = server.database();
+    let sql = |sql: &str| drop(server.run(database.name(), sql).unwrap());
+    let expect = |rows: &str| {
+        wait_for_rows(rows, || {
+            let found = server.run(database.name(), "SELECT n FROM events ORDER BY n")?;
+            Ok(found.replace('\n', " "))
+        });
+    };
+    sql("CREATE TABLE events (n int)");
+
+    let mut cluster = NodeProcessCluster::start();
+    let mut bundle = webhook_to_file();
+    bundle["workflow"]["buffer"] = json!({"type": "file"});
+    let config = json!({"connection_string": database.url(), "table": "events", "mapping": "auto"});
+    bundle["sinks"][0] = json!({"id": "file", "type": "postgres", "config": config});
+    cluster.post("/api/workflows/import", &bundle);
+    cluster.post("/api/workflows/orders/start", &json!({}));
+    cluster.wait_for_owner();
+    send(&cluster, r#"{"n":1}"#);
+    expect("1");
+
+    test(&mut cluster, &sql, &expect);
+    cluster.finish();
+}
+
+fn loss_on(cluster: &NodeProcessCluster, node: usize) -> serde_json::Value {
+    cluster.get(cluster.running_node(node), STATUS)["sinks"][0]["target_loss"]["state"].clone()
+}
+
+#[test]
+fn i17_next_owner_marks_the_loss_of_a_former_owners_messages() {
+    with_cluster(|cluster, sql, expect| {
+        let second = drain(cluster, cluster.wait_for_owner());
+        send(cluster, r#"{"n":2}"#);
+        expect("1 2");
+        assert!(loss_on(cluster, second).is_null());
+
+        sql(BACK_UP);
+        send(cluster, r#"{"n":3}"#);
+        expect("1 2 3");
+        sql(RESTORE);
+        let third = drain(cluster, second);
+        wait_for("the mark", || loss_on(cluster, third) == "marked");
+    });
+}
+
+#[test]
+#[ignore = "long: the offsets are checked once a minute"]
+fn i17_loss_of_a_backlog_that_was_delivered_late_is_marked() {
+    with_cluster(|cluster, sql, expect| {
+        let first = cluster.wait_for_owner();
+        cluster.post("/api/workflows/orders/sinks/file/pause", &json!({}));
+        wait_for("the sink to be paused", || {
+            cluster.get(cluster.running_node(first), STATUS)["sinks"][0]["paused"] == true
+        });
+        send(cluster, r#"{"n":2}"#);
+        cluster.nodes[first].take().unwrap().kill();
+        let second = cluster.wait_for_owner();
+        cluster.post("/api/workflows/orders/sinks/file/resume", &json!({}));
+        send(cluster, r#"{"n":3}"#);
+        expect("1 3");
+
+        sql(BACK_UP);
+        cluster.nodes[first] = Some(cluster.start_node(first));
+        expect("1 2 3");
+        sleep(CHECK_INTERVAL);
+        assert!(loss_on(cluster, second).is_null());
+
+        // The workflow has returned to its node by now, and its own offset stays as it is.
+        sql(
+            "UPDATE hermod_tokens t SET sequence = o.sequence FROM old_tokens o WHERE o.stream = t.stream",
+        );
+        sleep(CHECK_INTERVAL);
+        wait_for("the mark", || loss_on(cluster, second) == "marked");
+    });
+}
