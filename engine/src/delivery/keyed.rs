@@ -270,7 +270,7 @@ impl KeyedDelivery {
                     self.accept(work).await?;
                 }
                 Ok(()) = self.earlier_keys.changed(), if self.parking.has_earlier_keys() => self.hold_earlier_keys(),
-                Some(found) = self.parking.next_found() => self.parking.follow(found?, self.scheduler.queues_mut()).await?,
+                Some(event) = self.parking.next_event() => self.parking.follow(event?, &mut self.scheduler),
                 Ok(()) = controls.changed() => {
                     let requests = *controls.borrow_and_update();
                     if mem::replace(&mut retry_requests, requests) != requests {
@@ -418,15 +418,12 @@ impl KeyedDelivery {
         let records = self.window.extend(records, &until, |id, message| {
             self.delivery.queue_of(id, message)
         });
-        let disputed = self.parking.disputed(&records).await?;
-        for mut record in records {
-            if disputed.contains(&record.id.seq) {
-                record.key = BARRIERS;
-            }
+        for record in records {
             self.has_seen_keys |= ![KEYLESS, BARRIERS].contains(&record.key);
             let record = self.scheduler.recall(self.issue(record, arrived));
             self.scheduler.queues_mut().push(record);
         }
+        self.parking.check_new_records(self.scheduler.queues_mut());
         Ok(())
     }
 

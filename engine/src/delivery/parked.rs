@@ -111,11 +111,10 @@ impl ParkedBacklog {
                 records: usize::MAX,
                 bytes: READ_AHEAD_BYTES / self.lot.keys().max(1),
             };
-            let evaluator = ParkedEvaluator {
-                delivery,
-                backlog_update: self.lot.backlog_update(),
-            };
-            if let Some(outputs) = evaluator.load(&mut self.lot, key, limit).await? {
+            let evaluator = ParkedEvaluator::new(delivery, &self.lot);
+            if let Some(run) = evaluator.read(&mut self.lot, key, limit).await? {
+                let run = evaluator.evaluate(run).await?;
+                let outputs = evaluator.load(&mut self.lot, &run);
                 self.keep(key, outputs.into());
             }
         }

@@ -45,6 +45,20 @@ pub(super) struct ParkedOutput {
     pub(super) is_reproducible: bool,
 }
 
+/// Consecutive records of a parked key.
+pub(super) struct ParkedRun {
+    pub(super) key: u64,
+    /// Each with whether it is to be delivered.
+    records: Vec<(bool, ParkedRecord)>,
+    evaluated: StepOutputs,
+}
+
+impl ParkedRun {
+    fn wanted(&self) -> impl Iterator<Item = &ParkedRecord> {
+        (self.records.iter()).filter_map(|(is_wanted, record)| is_wanted.then_some(record))
+    }
+}
+
 /// Identifies the outputs of a message, which may differ when it is evaluated again.
 pub(super) fn digest_of<'a>(outputs: impl IntoIterator<Item = &'a Message>) -> u64 {
     outputs.into_iter().fold(EMPTY_DIGEST, |digest, message| {
@@ -166,26 +180,48 @@ pub(super) struct ParkedEvaluator<'a> {
     pub(super) backlog_update: u64,
 }
 
-impl ParkedEvaluator<'_> {
-    /// Loads a key's next records, and returns their outputs. Returns `None` at the end of its stream.
-    pub(super) async fn load(
+impl<'a> ParkedEvaluator<'a> {
+    pub(super) fn new(delivery: &'a SinkDelivery, lot: &ParkingLot) -> Self {
+        Self {
+            delivery,
+            backlog_update: lot.backlog_update(),
+        }
+    }
+
+    /// Reads a key's next records, to be [evaluated](Self::evaluate) and then [loaded](Self::load). Returns
+    /// `None` at the end of its stream.
+    pub(super) async fn read(
         self,
         lot: &mut ParkingLot,
         key: u64,
         limit: LogReadLimit,
-    ) -> Result<Option<Vec<ParkedOutput>>, StopReason> {
-        let delivery = self.delivery;
+    ) -> Result<Option<ParkedRun>, StopReason> {
         let records = match lot.read(key, limit).await? {
             None => return Ok(None),
             Some(ParkedRead::Records(records)) => records,
             Some(ParkedRead::Lost(damage)) => {
-                delivery.dead_letters.report_lost(&damage).await?;
-                return Ok(Some(Vec::new()));
+                self.delivery.dead_letters.report_lost(&damage).await?;
+                Vec::new()
             }
         };
 
-        let wanted: Vec<&ParkedRecord> =
-            records.iter().filter(|record| lot.wants(record)).collect();
+        let records = records.into_iter().map(|it| (lot.wants(&it), it));
+        Ok(Some(ParkedRun {
+            key,
+            records: records.collect(),
+            evaluated: StepOutputs::new(),
+        }))
+    }
+
+    /// Returns whether the evaluation can wait for a service.
+    pub(super) fn may_wait(self, run: &ParkedRun) -> bool {
+        run.wanted()
+            .any(|record| self.needs_steps(record) && !self.delivery.is_reproducible(record.seq))
+    }
+
+    pub(super) async fn evaluate(self, mut run: ParkedRun) -> Result<ParkedRun, StopReason> {
+        let delivery = self.delivery;
+        let wanted: Vec<&ParkedRecord> = run.wanted().collect();
         if wanted
             .iter()
             .any(|record| record.input.is_none() && record.backlog_update < self.backlog_update)
@@ -215,21 +251,24 @@ impl ParkedEvaluator<'_> {
             });
             evaluated.extend(self.evaluate_anew(changed).await?);
         }
+        run.evaluated = evaluated;
+        Ok(run)
+    }
 
+    /// Moves the lot past the records, and returns their outputs.
+    pub(super) fn load(self, lot: &mut ParkingLot, run: &ParkedRun) -> Vec<ParkedOutput> {
+        let SinkDelivery { id, progress, .. } = self.delivery;
         let mut loaded = Vec::new();
-        for record in &records {
-            let mut outputs = self.outputs_of(record, &evaluated);
-            outputs.retain(|_| lot.wants(record));
-            if outputs.is_empty() && lot.wants(record) {
-                delivery
-                    .progress
-                    .outcomes()
-                    .record_uncertain(&delivery.id, record.seq);
+        for (is_wanted, record) in &run.records {
+            let mut outputs = self.outputs_of(record, &run.evaluated);
+            outputs.retain(|_| *is_wanted);
+            if outputs.is_empty() && *is_wanted {
+                progress.outcomes().record_uncertain(id, record.seq);
             }
-            lot.load(key, record, outputs.iter().map(|output| output.id));
+            lot.load(run.key, record, outputs.iter().map(|output| output.id));
             loaded.append(&mut outputs);
         }
-        Ok(Some(loaded))
+        loaded
     }
 
     /// Runs the steps on the records that need them.

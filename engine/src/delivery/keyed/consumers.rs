@@ -131,7 +131,7 @@ impl ConsumerQueue {
                 Ok(()) = self.keyed.earlier_keys.changed(), if self.keyed.parking.has_earlier_keys() => self.keyed.hold_earlier_keys(),
                 Ok(()) = controls.changed() => {}
                 Ok(()) = drain.changed() => {}
-                Some(found) = self.keyed.parking.next_found() => self.keyed.parking.follow(found?, self.keyed.scheduler.queues_mut()).await?,
+                Some(event) = self.keyed.parking.next_event() => self.keyed.parking.follow(event?, &mut self.keyed.scheduler),
                 Some(chunk) = self.edit.next() => self.edit.compare(chunk?, &delivery),
                 () = sleep_until(wake_at.unwrap_or(now)), if wake_at.is_some() => {}
             }
@@ -294,7 +294,7 @@ impl ConsumerQueue {
             return None;
         }
 
-        if self.edit.is_running() || self.keyed.parking.is_searching() {
+        if self.edit.is_running() || self.keyed.parking.has_tasks() {
             return Some(EDIT_WAIT.to_owned());
         }
         if queues.has_held_key() {

@@ -1,14 +1,14 @@
 //! Moves records between the queues and the sink's [`ParkingLot`].
 //!
 //! [`policy`] chooses the keys, and [`packing`] what is stored. [`moves`] has the keys that must wait
-//! for parked ones after an edit, which a [`search`] finds, and [`buffered_moves`] has those that wait for others.
+//! for parked ones after an edit, which [`tasks`] find, and [`buffered_moves`] has those that wait for others.
 
 mod buffered_moves;
 mod moves;
 mod packing;
 mod policy;
 mod review;
-mod search;
+mod tasks;
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -23,11 +23,13 @@ use super::{
     record::{BARRIERS, KEYLESS, QueuedRecord, RecordTicket, Reload},
     scheduler::KeyScheduler,
     tickets::TicketIssuer,
-    window::UnsettledRecord,
 };
 use crate::{
     buffer::parking::{ParkingLot, ParkingRefusal},
-    delivery::{SinkDelivery, reload::ParkedEvaluator},
+    delivery::{
+        SinkDelivery,
+        reload::{ParkedEvaluator, ParkedRun},
+    },
     primitives::{
         gates::{FormatGates, GatedFormat},
         stop::StopReason,
@@ -35,7 +37,7 @@ use crate::{
 };
 use buffered_moves::BufferedMoves;
 use moves::KeyMoves;
-use search::{FoundMoves, MoveSearch};
+use tasks::{ParkingEvent, ParkingTasks};
 
 pub(super) use buffered_moves::BufferedMove;
 pub(super) use policy::KeyLoad;
@@ -61,7 +63,7 @@ pub(super) struct KeyParking {
     gates: Option<FormatGates>,
     keys_max: usize,
     moves: KeyMoves,
-    search: MoveSearch,
+    tasks: ParkingTasks,
     /// From this sequence number on, the records that an earlier run has parked wait for the search.
     /// If that fails, they wait for all earlier ones.
     unsearched_from: Option<u64>,
@@ -88,7 +90,7 @@ impl KeyParking {
         keys_max: usize,
     ) -> Self {
         Self {
-            search: MoveSearch::new(delivery.clone(), issuer.clone()),
+            tasks: ParkingTasks::new(delivery.clone(), issuer.clone()),
             unsearched_from: None,
             delivery,
             issuer,
@@ -180,7 +182,12 @@ impl KeyParking {
     }
 
     pub(super) fn is_searching(&self) -> bool {
-        self.search.affected_from().is_some()
+        self.tasks.affected_from().is_some()
+    }
+
+    /// Returns whether edited steps are running on parked messages, or earlier ones on new messages.
+    pub(super) fn has_tasks(&self) -> bool {
+        !self.tasks.is_empty()
     }
 
     /// Holds the new keys of messages in the buffer, until those are settled or parked.
@@ -217,93 +224,57 @@ impl KeyParking {
 
         for stream in lot.streams().collect::<Vec<_>>() {
             if let Some((_, records)) = stream.read_from(0, ONE_RECORD).await? {
-                self.search.add(&records[0], lot);
+                self.tasks.add(&records[0], lot);
             }
         }
-        self.unsearched_from = self.search.affected_from();
+        self.unsearched_from = self.tasks.affected_from();
         self.continue_search(queues);
         Ok(())
     }
 
-    /// Waits for the moves of parked records. Returns `None` if none are searched for.
+    /// Waits for an event to [follow](Self::follow). Returns `None` if no task is running.
     ///
     /// # Cancel safety
-    /// No result is lost if the future is dropped.
-    pub(super) async fn next_found(&mut self) -> Option<Result<FoundMoves, StopReason>> {
-        self.search.next().await
+    /// No event is lost if the future is dropped.
+    pub(super) async fn next_event(&mut self) -> Option<Result<ParkingEvent, StopReason>> {
+        self.tasks.next().await
     }
 
-    /// Holds the keys that a search has found, and lets the others continue.
-    pub(super) async fn follow(
-        &mut self,
-        found: FoundMoves,
-        queues: &mut KeyedQueues,
-    ) -> Result<(), StopReason> {
-        if !self.moves.merge(found.moves) || found.has_barriers || found.has_timed_out {
-            queues.fence();
-        }
-        if !queues.is_fenced() {
-            self.unsearched_from = None;
-        }
-
-        let waiting = queues.unadmitted().map(|it| (it.id.seq, it.key));
-        let disputed = Box::pin(self.moves.disputed(&self.delivery, waiting)).await?;
-        for ticket in queues.unadmitted() {
-            if disputed.contains(&ticket.id.seq) {
-                ticket.key = BARRIERS;
+    /// Lets the records continue that have waited for a task. A [load](Self::load) must follow.
+    pub(super) fn follow(&mut self, event: ParkingEvent, scheduler: &mut KeyScheduler) {
+        let queues = scheduler.queues_mut();
+        match event {
+            ParkingEvent::Searched(found) => {
+                if !self.moves.merge(found.moves) || found.has_barriers || found.has_timed_out {
+                    queues.fence();
+                }
+                if !queues.is_fenced() {
+                    self.unsearched_from = None;
+                }
+            }
+            ParkingEvent::Checked { disputed, .. } => {
+                let waiting = queues.unadmitted();
+                for ticket in waiting.filter(|ticket| disputed.contains(&ticket.id.seq)) {
+                    ticket.key = BARRIERS;
+                }
+            }
+            ParkingEvent::Evaluated(run) => {
+                self.drained.push(run.key);
+                return self.queue(&run, scheduler);
             }
         }
         self.continue_search(queues);
-        Ok(())
     }
 
     /// Queues the next records of the parked keys that have run out of them.
     pub(super) async fn load(&mut self, scheduler: &mut KeyScheduler) -> Result<(), StopReason> {
-        let Some(lot) = self.lot.as_mut().filter(|_| !self.drained.is_empty()) else {
+        if self.drained.is_empty() {
             return Ok(());
-        };
-        let evaluator = ParkedEvaluator {
-            delivery: &self.delivery,
-            backlog_update: lot.backlog_update(),
-        };
-
-        while let Some(key) = self.drained.pop() {
-            while lot.needs_load(key) {
-                let cache = scheduler.queues().cache_limit();
-                let limit = LogReadLimit {
-                    records: (cache.records / lot.keys())
-                        .clamp(1, scheduler.request_messages().max(LOAD_RECORDS)),
-                    bytes: (cache.bytes / 4 / lot.keys()).max(1),
-                };
-                let Some(outputs) = Box::pin(evaluator.load(lot, key, limit)).await? else {
-                    break;
-                };
-
-                let now = Instant::now();
-                let mut bytes = 0;
-                for output in outputs {
-                    let reload = if output.is_reproducible {
-                        Reload::Always
-                    } else {
-                        Reload::Never
-                    };
-                    let mut record = self
-                        .issuer
-                        .issue(output.id, key, output.message, reload, now);
-                    record.mark_parked();
-                    bytes += record.ticket.bytes;
-                    if bytes > limit.bytes {
-                        record.unload();
-                    }
-                    let record = scheduler.recall(record);
-                    scheduler.queues_mut().push_loaded(record);
-                }
-            }
-            if !lot.has_key(key) {
-                scheduler.unpark(key, Instant::now());
-            }
         }
 
+        while let Some(key) = self.drained.pop() {
+            Box::pin(self.load_key(key, scheduler)).await?;
+        }
         self.publish();
         if !self.moves.is_empty() || self.unsearched_from.is_some() {
             self.update_holds(scheduler.queues_mut());
@@ -312,26 +283,71 @@ impl KeyParking {
         Ok(())
     }
 
-    /// Returns the messages that must wait for all earlier ones, because an edit has taken them from a
-    /// parked key whose own moves are unknown (I4).
-    pub(super) async fn disputed(
-        &self,
-        records: &[UnsettledRecord],
-    ) -> Result<BTreeSet<u64>, StopReason> {
-        if self.moves.is_empty() {
-            return Ok(BTreeSet::new());
+    async fn load_key(&mut self, key: u64, scheduler: &mut KeyScheduler) -> Result<(), StopReason> {
+        while let Some(lot) = self.lot.as_mut().filter(|lot| lot.needs_load(key))
+            && !self.tasks.is_evaluating(key)
+        {
+            let evaluator = ParkedEvaluator::new(&self.delivery, lot);
+            let limit = load_limit(lot, scheduler);
+            let Some(run) = evaluator.read(lot, key, limit).await? else {
+                break;
+            };
+
+            if evaluator.may_wait(&run) {
+                self.tasks.evaluate(run, evaluator.backlog_update);
+            } else {
+                let run = evaluator.evaluate(run).await?;
+                self.queue(&run, scheduler);
+            }
         }
-        let records = records.iter().map(|record| (record.id.seq, record.key));
-        Box::pin(self.moves.disputed(&self.delivery, records)).await
+
+        if self.lot().is_some_and(|lot| !lot.has_key(key)) {
+            scheduler.unpark(key, Instant::now());
+        }
+        Ok(())
+    }
+
+    /// Queues the outputs of a key's next records.
+    fn queue(&mut self, run: &ParkedRun, scheduler: &mut KeyScheduler) {
+        let Some(lot) = &mut self.lot else { return };
+        let bytes_max = load_limit(lot, scheduler).bytes;
+        let now = Instant::now();
+        let mut bytes = 0;
+
+        for output in ParkedEvaluator::new(&self.delivery, lot).load(lot, run) {
+            let reload = if output.is_reproducible {
+                Reload::Always
+            } else {
+                Reload::Never
+            };
+            let mut record = (self.issuer).issue(output.id, run.key, output.message, reload, now);
+            record.mark_parked();
+            bytes += record.ticket.bytes;
+            if bytes > bytes_max {
+                record.unload();
+            }
+            let record = scheduler.recall(record);
+            scheduler.queues_mut().push_loaded(record);
+        }
+    }
+
+    /// I4: starts to look for the new messages that an edit has taken from a parked key whose own moves
+    /// are unknown. They stay out of the queues until then.
+    pub(super) fn check_new_records(&mut self, queues: &mut KeyedQueues) {
+        if !self.moves.are_known() {
+            let records = queues.unadmitted().map(|it| (it.id.seq, it.key));
+            self.tasks.check(&self.moves, records);
+        }
     }
 
     /// Searches the records that are due. The messages of later steps wait for that (I4).
     fn continue_search(&mut self, queues: &mut KeyedQueues) {
         if let Some(lot) = &self.lot {
-            self.search.start(lot);
+            self.tasks.search(lot);
         }
         self.update_holds(queues);
-        queues.await_search(self.search.affected_from());
+        self.check_new_records(queues);
+        queues.await_search(self.tasks.affected_from());
     }
 
     fn are_moves_known(&self) -> bool {
@@ -357,6 +373,7 @@ impl KeyParking {
 
         holds.extend(self.earlier_keys.iter().map(|key| (*key, 0)));
         queues.hold(holds);
+        queues.await_check((!self.moves.are_known()).then_some(self.tasks.checked_until()));
     }
 
     fn may_write(&self, format: GatedFormat) -> bool {
@@ -368,5 +385,14 @@ impl KeyParking {
     fn holds(&self, ticket: &RecordTicket) -> bool {
         self.lot()
             .is_some_and(|lot| lot.holds(ticket.key, ticket.id))
+    }
+}
+
+fn load_limit(lot: &ParkingLot, scheduler: &KeyScheduler) -> LogReadLimit {
+    let cache = scheduler.queues().cache_limit();
+    let keys = lot.keys().max(1);
+    LogReadLimit {
+        records: (cache.records / keys).clamp(1, scheduler.request_messages().max(LOAD_RECORDS)),
+        bytes: (cache.bytes / 4 / keys).max(1),
     }
 }

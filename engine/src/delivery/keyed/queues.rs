@@ -37,6 +37,8 @@ pub(super) enum QueueBlockage {
     Order,
     /// The steps were edited, so all earlier records must be settled, or parked and searched.
     Edit,
+    /// It may have had the key of parked records before an edit, which a task is checking.
+    Check,
     Capacity,
 }
 
@@ -71,6 +73,8 @@ pub(super) struct KeyedQueues {
     is_fenced: bool,
     /// From this sequence number on, another version waits until the moves of parked keys are known.
     searched_from: u64,
+    /// From this one on, each record waits for a check.
+    unchecked_from: u64,
     holds: HashMap<u64, u64>,
     /// How many keys have records that wait for a hold.
     held_keys: usize,
@@ -131,6 +135,7 @@ impl KeyedQueues {
             era: KeyEra::default(),
             is_fenced: false,
             searched_from: u64::MAX,
+            unchecked_from: u64::MAX,
             holds: HashMap::new(),
             held_keys: 0,
             unparked: Tally::default(),
@@ -456,6 +461,8 @@ impl KeyedQueues {
             Some(QueueBlockage::Order)
         } else if is_edited && (self.unparked.records > 0 || next.id.seq >= self.searched_from) {
             Some(QueueBlockage::Edit)
+        } else if next.id.seq >= self.unchecked_from {
+            Some(QueueBlockage::Check)
         } else {
             // The parts of a message are in memory anyway, and are better parked together.
             let is_full =

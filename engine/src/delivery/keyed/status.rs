@@ -154,7 +154,7 @@ impl KeyedStatus {
         let bottleneck = match oldest {
             _ if delivery.flow.is_paused() => None,
             _ if pool.is_down() && parking.keys() == 0 => None,
-            _ if parking.is_searching() => Some(EDIT_WAIT.to_owned()),
+            _ if parking.has_tasks() => Some(EDIT_WAIT.to_owned()),
             Some(FailingRequest {
                 key: Some(key),
                 is_batch,

@@ -157,3 +157,36 @@ fn i14_a_queue_answers_while_a_lookup_fails_for_a_parked_message() {
         assert_eq!(seqs(&receive_exactly(workflow, 1).await), [3]);
     });
 }
+
+#[test]
+fn i14_a_queue_answers_while_a_fix_waits_for_a_lookup_of_a_parked_message() {
+    let (mut scenario, held) = edit_while_held(8, ("mapping", json!({"vrl": ".a = 1"})), &[2]);
+    scenario.run(async |workflow| {
+        let passed = receive_exactly(workflow, 1).await;
+        update(workflow, &passed[0], None).await.unwrap();
+        until(workflow, || workflow.flows()[0].parked == 2).await;
+        // The next checkpoint commits that.
+        sleep(Duration::from_mins(1)).await;
+    });
+
+    let step = json!({"source": "doubles", "keys": ["n"], "to": "twice"});
+    *scenario.plan.graph.nodes.last_mut().unwrap() = node("step", "lookup", "", step);
+    let doubles = DoublingLookup::default();
+    doubles.fail_on(0.into());
+    let source = SinkPlan::for_lookup("doubles", "memory", Arc::new(doubles.clone()));
+    scenario.plan.sinks.push(source);
+    scenario.backlog_update = 1;
+
+    scenario.run(async |workflow| {
+        until(workflow, || workflow.flows()[0].bottleneck.is_some()).await;
+        update(workflow, &held[1], None).await.unwrap();
+        until(workflow, || workflow.flows()[0].parked == 1).await;
+
+        update(workflow, &held[0], Some(Duration::ZERO))
+            .await
+            .unwrap();
+        doubles.fail_on(().into());
+        let fixed = receive_exactly(workflow, 1).await;
+        assert!(fixed[0].body.contains("twice"), "{}", fixed[0].body);
+    });
+}

@@ -48,14 +48,21 @@ impl KeyMoves {
         self.opaque.is_empty()
     }
 
+    /// Returns the part that [`Self::disputed`] needs.
+    pub(super) fn unknown(&self) -> Self {
+        Self {
+            moved: HashMap::new(),
+            opaque: self.opaque.clone(),
+        }
+    }
+
     /// Returns the messages that earlier steps would have given an opaque key, and their own have not.
     /// The records are given by sequence number and key.
     pub(super) async fn disputed(
         &self,
         delivery: &SinkDelivery,
-        records: impl Iterator<Item = (u64, u64)>,
+        records: &BTreeSet<(u64, u64)>,
     ) -> Result<BTreeSet<u64>, StopReason> {
-        let records: BTreeSet<(u64, u64)> = records.collect();
         let mut disputed = BTreeSet::new();
         for (&from, opaque) in &self.opaque {
             let [version, next, ..] = delivery.steps.versions.since(from) else {

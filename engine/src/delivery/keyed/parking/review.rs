@@ -340,7 +340,7 @@ impl KeyParking {
                 Err(error) => return Err(StopReason::failed(error.to_string())),
             };
             for record in &records[..count] {
-                self.search.add(record, lot);
+                self.tasks.add(record, lot);
             }
 
             // I3: the cursor passes the records only now that they are on disk, and known to be undelivered.

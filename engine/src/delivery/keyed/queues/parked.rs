@@ -33,6 +33,11 @@ impl KeyedQueues {
         self.admit();
     }
 
+    /// Sets from which sequence number on all records wait for a check.
+    pub(in crate::delivery::keyed) fn await_check(&mut self, from: Option<u64>) {
+        self.unchecked_from = from.unwrap_or(u64::MAX);
+    }
+
     /// Returns the tickets of the records that have yet to enter the queues.
     pub(in crate::delivery::keyed) fn unadmitted(
         &mut self,
