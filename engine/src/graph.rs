@@ -40,7 +40,7 @@ use step::{CompiledStep, StepAction};
 use topology::{CompiledEdge, StepTopology};
 
 pub(crate) use evaluation::{
-    EvaluationOutput, FailureCause, GraphInput, GraphObserver, StepFailure,
+    EvaluationOutput, FailureCause, GraphInput, GraphObserver, StepFailure, Unobserved,
 };
 pub(crate) use lineage::DIVERGED_REASON;
 pub(crate) use lookups::{LookupObserver, LookupResults, MissingLookupKey};

@@ -34,6 +34,14 @@ pub(crate) struct ProgressMark {
 }
 
 impl ProgressMark {
+    /// Returns a mark without a position.
+    pub(crate) fn at(next: u64) -> Self {
+        Self {
+            next,
+            position: None,
+        }
+    }
+
     /// Advances to a later mark.
     pub(crate) fn advance_to(&mut self, later: Self) {
         self.next = later.next;
@@ -261,10 +269,7 @@ impl DeliveryProgress {
         if state.idle_mark.next != next {
             // Messages have arrived since the earlier position, so it may be stale for their
             // partitions.
-            state.idle_mark = ProgressMark {
-                next,
-                position: None,
-            };
+            state.idle_mark = ProgressMark::at(next);
         }
         source_position::merge(&mut state.idle_mark.position, position);
         let low = state.low();
@@ -472,21 +477,9 @@ mod tests {
     #[test]
     fn i3_slowest_sink_holds_back_low_mark() {
         let progress = DeliveryProgress::new(&[0, 0], None);
-        progress.advance(
-            0,
-            ProgressMark {
-                next: 50,
-                position: None,
-            },
-        );
+        progress.advance(0, ProgressMark::at(50));
         assert_eq!(progress.low().next, 0);
-        progress.advance(
-            1,
-            ProgressMark {
-                next: 5,
-                position: None,
-            },
-        );
+        progress.advance(1, ProgressMark::at(5));
         assert_eq!(progress.low().next, 5);
     }
 

@@ -293,14 +293,8 @@ impl KeyedDelivery {
             FeedState::Lost(lost) => {
                 // I3, I6: record the loss durably before advancing.
                 self.delivery.dead_letters.record_lost(&lost).await?;
-                self.window.extend(
-                    Vec::new(),
-                    &ProgressMark {
-                        next: lost.to,
-                        position: None,
-                    },
-                    |_, _| KEYLESS,
-                );
+                self.window
+                    .extend(Vec::new(), &ProgressMark::at(lost.to), |_, _| KEYLESS);
             }
             FeedState::Ended(result) => return self.close().await.and(result).map(|()| true),
         }

@@ -274,10 +274,7 @@ mod tests {
 
     #[test]
     fn probe_batch_does_not_split_transactions() {
-        let end = || ProgressMark {
-            next: 10,
-            position: None,
-        };
+        let end = || ProgressMark::at(10);
         let lengths = |batch: PendingBatch| {
             let (first, rest) = batch.split_leading(2);
             (first.len(), rest.map(|rest| rest.len()))
@@ -305,10 +302,7 @@ mod tests {
 
     #[test]
     fn bisect_keeps_records_of_one_message_together() {
-        let end = ProgressMark {
-            next: 10,
-            position: None,
-        };
+        let end = ProgressMark::at(10);
         let (first, second) = PendingBatch::new(records(&[1, 2, 2, 2, 3]), end.clone()).bisect();
         let seqs = |batch: &PendingBatch| {
             batch

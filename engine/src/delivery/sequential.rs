@@ -130,13 +130,9 @@ impl<'a> SequentialWriter<'a> {
                 DeliveryAction::Lost(lost) => {
                     // I3, I6: the loss is durable before the cursor passes it.
                     delivery.dead_letters.record_lost(&lost).await?;
-                    delivery.progress.advance(
-                        delivery.index,
-                        ProgressMark {
-                            next: lost.to,
-                            position: None,
-                        },
-                    );
+                    delivery
+                        .progress
+                        .advance(delivery.index, ProgressMark::at(lost.to));
                     continue;
                 }
                 DeliveryAction::Flush => continue,

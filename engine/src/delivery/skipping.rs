@@ -177,10 +177,8 @@ impl SinkDelivery {
 
             if let Some(first) = work.records.first() {
                 let next = first.seq + 1 - first.message.row_count() as u64;
-                let position = None;
                 feed.put_back(work);
-                self.progress
-                    .advance(self.index, ProgressMark { next, position });
+                self.progress.advance(self.index, ProgressMark::at(next));
                 break;
             }
             let mark = ProgressMark {

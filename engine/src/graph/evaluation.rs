@@ -36,6 +36,15 @@ pub(crate) trait GraphObserver {
     }
 }
 
+/// An observer that ignores all events.
+pub(crate) struct Unobserved;
+
+impl GraphObserver for Unobserved {
+    fn on_input(&mut self, _: usize, _: &Message) {}
+    fn on_error(&mut self, _: usize, _: &str) {}
+    fn on_edge(&mut self, _: usize, _: usize, _: &Message) {}
+}
+
 /// A message that enters the graph.
 pub(crate) struct GraphInput {
     pub(crate) message: Message,

@@ -8,8 +8,8 @@ use serde_json::Value;
 
 use crate::{
     graph::{
-        CompiledGraph, ENCODE, EvaluationOutput, GraphInput, GraphObserver, GraphTarget, SCHEMA,
-        SinkSet, stateful_kind,
+        CompiledGraph, ENCODE, EvaluationOutput, GraphInput, GraphTarget, SCHEMA, SinkSet,
+        Unobserved, stateful_kind,
     },
     plan::{DECODE, EdgeDocument, GraphDocument, StepDocument, WorkflowPlan},
 };
@@ -104,16 +104,6 @@ impl RowSteps {
             .is_empty()
             .then(|| messages.unwrap_or_default())
     }
-}
-
-struct Unobserved;
-
-impl GraphObserver for Unobserved {
-    fn on_input(&mut self, _: usize, _: &Message) {}
-
-    fn on_error(&mut self, _: usize, _: &str) {}
-
-    fn on_edge(&mut self, _: usize, _: usize, _: &Message) {}
 }
 
 /// Returns the steps that lie on a path from a source step to a sink, including both.

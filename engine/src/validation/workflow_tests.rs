@@ -21,7 +21,7 @@ use super::keys::{TESTS, TESTS_MUST_PASS};
 use crate::{
     ValidatedWorkflow, WorkflowPlan,
     graph::{
-        CompiledGraph, EvaluationOutput, GraphInput, GraphObserver, GraphTarget, SinkSet,
+        CompiledGraph, EvaluationOutput, GraphInput, GraphTarget, SinkSet, Unobserved,
         operator::OperatorSimulator,
     },
     plan::{DocumentSection, UnparsedKeys, ValidationReport, text_of},
@@ -286,15 +286,6 @@ fn payload_bytes(value: &Value) -> Vec<u8> {
     }
 }
 
-/// An observer that ignores all events.
-struct SilentObserver;
-
-impl GraphObserver for SilentObserver {
-    fn on_input(&mut self, _: usize, _: &Message) {}
-    fn on_error(&mut self, _: usize, _: &str) {}
-    fn on_edge(&mut self, _: usize, _: usize, _: &Message) {}
-}
-
 /// Runs a test and returns the differences from the expected output.
 fn run(case: &WorkflowTestCase, graph: &CompiledGraph, sinks: &[Text]) -> Vec<String> {
     let mut out = EvaluationOutput::default();
@@ -369,7 +360,7 @@ fn evaluate_test(
             GraphInput::raw(message.clone()),
             all_sinks,
             out,
-            &mut SilentObserver,
+            &mut Unobserved,
         );
         boundaries.record(out);
     }
@@ -394,7 +385,7 @@ fn evaluate_test(
                 GraphInput::decoded(message),
                 all_sinks,
                 out,
-                &mut SilentObserver,
+                &mut Unobserved,
             );
             boundaries.record(out);
         }

@@ -66,10 +66,7 @@ impl SinkProgress {
     pub(super) fn new(cursor: u64) -> Self {
         Self {
             cursor,
-            mark: ProgressMark {
-                next: cursor,
-                position: None,
-            },
+            mark: ProgressMark::at(cursor),
             ..Self::default()
         }
     }

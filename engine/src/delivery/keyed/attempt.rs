@@ -188,13 +188,7 @@ async fn write(
 /// Separates records from their tickets. A record's tag is the index of its ticket.
 fn into_batch(records: Vec<QueuedRecord>) -> (PendingBatch, Vec<RecordTicket>) {
     let next = records.last().map_or(0, |last| last.ticket.id.seq + 1);
-    let mut batch = PendingBatch::new(
-        Vec::with_capacity(records.len()),
-        ProgressMark {
-            next,
-            position: None,
-        },
-    );
+    let mut batch = PendingBatch::new(Vec::with_capacity(records.len()), ProgressMark::at(next));
     let mut tickets = Vec::with_capacity(records.len());
     for (tag, queued) in (0..).zip(records) {
         let Body::Loaded(message) = queued.body else {

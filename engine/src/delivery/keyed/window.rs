@@ -330,14 +330,7 @@ mod tests {
             message: Message::new("m", payload),
         });
         let mut window = DeliveryWindow::new(0, progress.clone());
-        let unsettled = window.extend(
-            records.into(),
-            &ProgressMark {
-                next: 4,
-                position: None,
-            },
-            |id, _| id.seq,
-        );
+        let unsettled = window.extend(records.into(), &ProgressMark::at(4), |id, _| id.seq);
         (
             window,
             unsettled.into_iter().map(|record| record.id).collect(),

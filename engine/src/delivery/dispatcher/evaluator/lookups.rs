@@ -8,8 +8,6 @@
 
 use std::{collections::BTreeMap, time::Instant};
 
-use hermod_sdk::Message;
-
 use super::{
     ChunkOutput, GraphEvaluator, TURN,
     fetches::{KeysByStep, WaitReport},
@@ -18,7 +16,7 @@ use crate::{
     buffer::BufferEntry,
     dead_letter::crash_guard::{CrashEvidence, GuardedAttempt},
     delivery::dispatcher::GraphVersion,
-    graph::{GraphInput, GraphObserver, SinkSet},
+    graph::{GraphInput, SinkSet, Unobserved},
     primitives::stop::StopReason,
 };
 
@@ -184,7 +182,7 @@ impl GraphEvaluator {
                 };
                 let (graph, out) = (&version.graph, &mut self.out);
                 execute(attempt.as_ref(), || {
-                    graph.enter(input, enabled_sinks, out, &mut NoopObserver);
+                    graph.enter(input, enabled_sinks, out, &mut Unobserved);
                 });
                 self.out.undo(filtered);
             }
@@ -201,13 +199,4 @@ fn execute<T>(attempt: Option<&GuardedAttempt>, work: impl FnOnce() -> T) -> T {
         Some(attempt) => attempt.execute(work),
         None => work(),
     }
-}
-
-/// An observer that ignores all events, for evaluations that are rolled back.
-struct NoopObserver;
-
-impl GraphObserver for NoopObserver {
-    fn on_input(&mut self, _: usize, _: &Message) {}
-    fn on_error(&mut self, _: usize, _: &str) {}
-    fn on_edge(&mut self, _: usize, _: usize, _: &Message) {}
 }
