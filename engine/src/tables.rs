@@ -60,6 +60,8 @@ pub(crate) struct RunStart {
     pub(crate) is_resumed: bool,
     /// Whether changes are acknowledged to the source while only this node has them.
     pub(crate) may_strand_changes: bool,
+    /// Whether a next owner continues the same buffer.
+    pub(crate) is_replicated: bool,
 }
 
 /// The tables of one run of a workflow.

@@ -33,6 +33,8 @@ struct TargetState {
     confirmed_fingerprint: u64,
     /// A hash of where the sink has found its target.
     location: u64,
+    /// Whether all nodes have the same target. A file's path may name another on each.
+    is_server: bool,
     /// Earlier messages went to another target, before an edit.
     since: u64,
 }
@@ -55,6 +57,7 @@ impl TargetOffset {
                 lost: None,
                 confirmed_fingerprint: fingerprint,
                 location: 0,
+                is_server: false,
                 since: 0,
             }),
             commits,
@@ -78,6 +81,7 @@ impl TargetOffset {
             lost: (lost_from < next).then_some(lost_from..next),
             confirmed_fingerprint: fingerprint,
             location: 0,
+            is_server: false,
             since,
         };
     }
@@ -115,14 +119,14 @@ impl TargetOffset {
         }
     }
 
-    /// Sums up the offsets in the target, if its sink is one that keeps those of all buffers.
+    /// Sums up the offsets in the target, if it is a SQL server.
     pub(crate) fn commits(&self, offsets: &[CommittedOffset]) -> Option<TargetCommits> {
         let state = self.state.lock();
         let sum = |is_own: bool| {
             let chosen = (offsets.iter()).filter(|it| (it.stream == self.stream) == is_own);
             chosen.map(|offset| offset.last + 1).sum()
         };
-        (state.location != 0).then(|| TargetCommits {
+        state.is_server.then(|| TargetCommits {
             target: state.confirmed_fingerprint,
             stream: self.stream.to_string(),
             own: sum(true),
@@ -162,7 +166,9 @@ impl TargetObserver for TargetOffset {
     }
 
     fn locate(&self, location: &str) {
-        self.state.lock().location = hermod_sdk::fingerprint(location.as_bytes());
+        let mut state = self.state.lock();
+        state.location = hermod_sdk::fingerprint(location.as_bytes());
+        state.is_server = !location.is_empty();
     }
 
     fn former_ids(&self) -> &[Text] {

@@ -15,7 +15,7 @@
 mod commit_times;
 mod repeat;
 
-use std::{ops::Range, time::Duration};
+use std::{mem, ops::Range, time::Duration};
 
 use hermod_model::operations::{HealingObstacle, TargetLoss, TargetLossState};
 use hermod_sdk::{
@@ -48,6 +48,8 @@ pub(super) struct TargetGuard<'a> {
     offset: &'a TargetOffset,
     commits: CommitTimes,
     checked_at: Instant,
+    /// Whether the target has gone back since the offsets were last compared.
+    has_gone_back: bool,
 }
 
 impl<'a> TargetGuard<'a> {
@@ -57,6 +59,7 @@ impl<'a> TargetGuard<'a> {
             offset: delivery.progress.target(delivery.index)?,
             commits: CommitTimes::new(delivery.healing.within_ms.unwrap_or(0)),
             checked_at: Instant::now(),
+            has_gone_back: false,
             delivery,
         })
     }
@@ -72,10 +75,11 @@ impl<'a> TargetGuard<'a> {
     }
 
     /// Marks the loss of a former buffer's messages, by the offsets that the sink has just read.
-    pub(super) async fn compare_offsets(&self, sink: &mut dyn Sink) -> Result<(), StopReason> {
+    pub(super) async fn compare_offsets(&mut self, sink: &mut dyn Sink) -> Result<(), StopReason> {
         let SinkDelivery { id, tables, .. } = self.delivery;
+        let has_gone_back = mem::take(&mut self.has_gone_back) || self.delivery.has_target_loss();
         if let Some(found) = self.offset.commits(sink.committed())
-            && tables.tracker().compare_commits(id, found)
+            && tables.tracker().compare_commits(id, found, has_gone_back)
         {
             self.count_loss();
         }
@@ -142,7 +146,7 @@ impl<'a> TargetGuard<'a> {
         let tracker = delivery.tables.tracker();
         let next = next.unwrap_or_else(|| delivery.progress.cursors()[delivery.index]);
 
-        let has_gone_back = self.offset.watch().loss().is_some();
+        let has_gone_back = delivery.has_target_loss();
         while let Some(found) = self.offset.watch().loss() {
             let seqs = self.offset.hold(found, next);
             tracker.forget_committed(&delivery.id);
@@ -182,6 +186,7 @@ impl<'a> TargetGuard<'a> {
         delivery.progress.notify_moved();
 
         if has_gone_back && tracker.shares_target(&delivery.id) {
+            self.has_gone_back = true;
             self.check(sink).await?;
         }
         Ok(())

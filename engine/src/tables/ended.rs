@@ -24,6 +24,7 @@ impl EndedTables {
         let run = RunStart {
             is_resumed: true,
             may_strand_changes: stored.may_strand_changes,
+            is_replicated: false,
         };
 
         let mut state = TrackerState::new(&plan.id, &stored.stream);

@@ -37,9 +37,10 @@ pub(crate) struct TargetCommits {
 
 impl TargetCommits {
     /// Returns whether the same target has gone back in a buffer that is no longer the current one.
-    pub(super) fn lacks(&self, earlier: &Self) -> bool {
+    pub(super) fn lacks(&self, earlier: &Self, has_gone_back: bool) -> bool {
         if self.stream == earlier.stream {
-            self.others < earlier.others
+            // A former owner that is still delivering has continued beyond what was lost.
+            self.others < earlier.others || (has_gone_back && self.others > earlier.others)
         } else {
             self.own + self.others < earlier.own + earlier.others
         }

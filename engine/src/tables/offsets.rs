@@ -6,7 +6,6 @@ use hermod_sdk::CommittedOffset;
 use super::{
     SaveUrgency, TableTracker,
     losses::{TargetCommits, now_ms},
-    state::TrackerState,
     stored::ConfirmedOffset,
 };
 use crate::primitives::clock;
@@ -17,14 +16,19 @@ const OFFSET_SAVE_INTERVAL_MS: i64 = 60_000;
 impl TableTracker {
     /// Records that a sink's target has committed a stream up to `seq`.
     pub(crate) fn record_committed(&self, sink: &str, stream: &str, seq: u64) {
-        let mut state = self.state.lock();
+        let (mut state, now_ms) = (self.state.lock(), clock::now_ms());
         let is_listed = state.is_listed;
         let Some(offset) = state.sinks.get_mut(sink).filter(|_| is_listed) else {
             return;
         };
         let stream = stream.to_owned();
         *offset = Some(ConfirmedOffset { stream, seq });
-        state.note_newer_offset();
+        state.has_newer_offsets = true;
+        if now_ms - state.offsets_touched_ms >= OFFSET_SAVE_INTERVAL_MS {
+            state.offsets_touched_ms = now_ms;
+            drop(state);
+            self.include_offsets();
+        }
     }
 
     /// The same for a workflow without tables, given the number after the offset of its current buffer.
@@ -34,13 +38,23 @@ impl TableTracker {
         if let Some(commits) = losses.and_then(|losses| losses.commits.as_mut())
             && std::mem::replace(&mut commits.own, own) != own
         {
-            state.note_newer_offset();
+            // A replicated buffer keeps the offset itself, and is left only after a stop.
+            if state.is_replicated {
+                state.has_newer_offsets = true;
+            } else {
+                state.touch(SaveUrgency::Now);
+            }
         }
     }
 
     /// Compares a target's commits with the known ones. Returns whether it has lost messages of a former
-    /// buffer, which is then marked (I17).
-    pub(crate) fn compare_commits(&self, sink: &str, mut found: TargetCommits) -> bool {
+    /// buffer, which is then marked (I17). `has_gone_back` says so of the current buffer's offset.
+    pub(crate) fn compare_commits(
+        &self,
+        sink: &str,
+        mut found: TargetCommits,
+        has_gone_back: bool,
+    ) -> bool {
         let mut state = self.state.lock();
         if state.is_listed {
             // Its tables are checked by `check_committed`, and doubted if a buffer is left behind.
@@ -55,8 +69,9 @@ impl TableTracker {
         found.has_moved =
             (known.as_ref()).is_some_and(|it| it.has_moved || it.stream != found.stream);
         let is_changed = known.as_ref() != Some(&found);
-        let has_lost =
-            known.is_some_and(|known| known.target == found.target && found.lacks(&known));
+        let has_lost = known.is_some_and(|known| {
+            known.target == found.target && found.lacks(&known, has_gone_back)
+        });
         losses.commits = Some(found);
 
         if has_lost {
@@ -64,7 +79,7 @@ impl TableTracker {
             loss.obstacle = Some(HealingObstacle::NotRetained);
             state.mark_loss(sink, loss);
         } else if is_changed {
-            state.touch(SaveUrgency::Eventually);
+            state.touch(SaveUrgency::Now);
         }
         has_lost
     }
@@ -106,17 +121,6 @@ impl TableTracker {
             .is_some()
         {
             state.mark_unknown_loss(sink);
-        }
-    }
-}
-
-impl TrackerState {
-    fn note_newer_offset(&mut self) {
-        let now_ms = clock::now_ms();
-        self.has_newer_offsets = now_ms - self.offsets_touched_ms < OFFSET_SAVE_INTERVAL_MS;
-        if !self.has_newer_offsets {
-            self.offsets_touched_ms = now_ms;
-            self.touch(SaveUrgency::Eventually);
         }
     }
 }

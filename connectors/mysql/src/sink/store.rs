@@ -335,6 +335,13 @@ impl SqlSinkConnection for MysqlSinkConnection {
         offset_table::acquire(self, cx).await
     }
 
+    async fn read_offsets(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<CommittedOffset>, ConnectorError> {
+        offset_table::read_all(self, cx).await
+    }
+
     async fn rewind(&mut self, cx: &SinkContext, last: Option<u64>) -> Result<(), ConnectorError> {
         offset_table::rewind(self, cx, last).await
     }

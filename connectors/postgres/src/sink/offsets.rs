@@ -264,22 +264,7 @@ pub(crate) async fn claim(
         .await
         .map_err(connector_error)?;
 
-    let list = format!(
-        "SELECT stream, epoch, sequence, position FROM {table} WHERE {sink_filter} AND stream <> '' ORDER BY stream"
-    );
-    let rows = transaction
-        .query(&list, &[&workflow, &sink])
-        .await
-        .map_err(connector_error)?;
-    let mut offsets = Vec::new();
-    for row in &rows {
-        let name: &str = row.try_get(0).map_err(connector_error)?;
-        let row_epoch = from_db_integer(row.try_get(1).map_err(connector_error)?)?;
-        if name == stream && row_epoch > cx.epoch {
-            return Err(fenced(stream, row_epoch, cx.epoch));
-        }
-        offsets.extend(parse_committed(row, name, row_epoch)?);
-    }
+    let offsets = read_all(transaction.client(), table, cx).await?;
     transaction.commit().await.map_err(connector_error)?;
     Ok(offsets)
 }
@@ -365,6 +350,36 @@ fn parse_origins(row: Option<&Row>) -> Result<TableOriginSet, ConnectorError> {
         .transpose()
         .map_err(connector_error)?;
     TableOriginSet::from_bytes(stored.flatten().unwrap_or_default())
+}
+
+/// Reads the committed offsets of all of a sink's streams, and fails if this writer is fenced.
+pub(crate) async fn read_all(
+    client: &Client,
+    table: &str,
+    cx: &SinkContext,
+) -> Result<Vec<CommittedOffset>, ConnectorError> {
+    let list = format!(
+        "SELECT stream, epoch, sequence, position FROM {table} \
+         WHERE workflow = $1 AND sink = $2 AND stream <> '' ORDER BY stream"
+    );
+    let rows = client
+        .query_typed(
+            &list,
+            &[(&&*cx.workflow, Type::TEXT), (&&*cx.sink, Type::TEXT)],
+        )
+        .await
+        .map_err(connector_error)?;
+
+    let mut offsets = Vec::new();
+    for row in &rows {
+        let name: &str = row.try_get(0).map_err(connector_error)?;
+        let row_epoch = from_db_integer(row.try_get(1).map_err(connector_error)?)?;
+        if name == &*cx.stream && row_epoch > cx.epoch {
+            return Err(fenced(name, row_epoch, cx.epoch));
+        }
+        offsets.extend(parse_committed(row, name, row_epoch)?);
+    }
+    Ok(offsets)
 }
 
 /// Reads the origins that other sinks have recorded.

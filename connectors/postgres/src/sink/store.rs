@@ -382,6 +382,13 @@ impl SqlSinkConnection for PgStoreConnection {
         self.evict(cx, EvictionScope::OwnStream).await
     }
 
+    async fn read_offsets(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<CommittedOffset>, ConnectorError> {
+        offsets::read_all(&self.client, &self.offset_table, cx).await
+    }
+
     async fn rewind(&mut self, cx: &SinkContext, last: Option<u64>) -> Result<(), ConnectorError> {
         offsets::rewind(&self.client, &self.offset_table, cx, last).await
     }

@@ -57,10 +57,11 @@ pub(super) fn open(
     if let Some(tables_max) = plan.options.max_tables {
         store.tracker.set_tables_max(tables_max);
     }
+    let is_replicated = plan.options.buffer_location.is_replicated();
     let run = RunStart {
+        is_replicated,
         is_resumed: takeover.position.is_some(),
-        may_strand_changes: plan.acknowledge == AcknowledgmentLevel::Durable
-            && !plan.options.buffer_location.is_replicated(),
+        may_strand_changes: plan.acknowledge == AcknowledgmentLevel::Durable && !is_replicated,
     };
     store
         .tracker

@@ -38,7 +38,8 @@ const WORKFLOW_ALERTS: [&str; 7] = [
 ];
 const SPACE_ALERTS: [&str; 2] = ["disk", "quota"];
 pub(super) const STORE_ALERTS: [&str; 2] = ["audit_log", "store_clock"];
-pub(crate) const TARGET_ALERTS: [&str; 2] = ["target_loss", "queue_dropping"];
+pub(crate) const TARGET_ALERTS: [&str; 1] = ["target_loss"];
+pub(crate) const QUEUE_ALERTS: [&str; 1] = ["queue_dropping"];
 const CERTIFICATE_ALERTS: [&str; 1] = ["certificate"];
 pub(crate) const NODE_LOSS_ALERTS: [&str; 3] =
     ["node_gone", "orphaned_backlog", "buffer_under_replicated"];
@@ -131,6 +132,7 @@ fn every_default_rule_has_a_test() {
         &SPACE_ALERTS,
         &STORE_ALERTS,
         &TARGET_ALERTS,
+        &QUEUE_ALERTS,
         &CERTIFICATE_ALERTS,
         &NODE_LOSS_ALERTS,
         &UNFIT_NODE_ALERTS,

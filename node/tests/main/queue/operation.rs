@@ -9,6 +9,7 @@ use super::{SECRET, send, workflow};
 use crate::{
     http::{TestHttpClient, TestHttpResponse},
     platform::TestPlatform,
+    platform::alert_rules::{AlertState, QUEUE_ALERTS, wait_for_alerts},
     process::{text, wait_for},
 };
 
@@ -123,8 +124,8 @@ fn i3_what_a_queue_drops_for_its_age_is_counted_and_raises_an_alert() {
         let mut lines = metrics.lines();
         lines.any(|line| line.starts_with("hermod_queue_dropped_messages") && line.ends_with(" 3"))
     });
-    wait_for("the alert", || {
-        text(&platform.call("GET", "/api/alerts", &Value::Null).body).contains("queue_dropping")
+    wait_for_alerts(&QUEUE_ALERTS, AlertState::Firing, || {
+        platform.call("GET", "/api/alerts", &Value::Null).json()
     });
     assert_eq!(
         call(&platform, "ReceiveMessage", json!({})).json(),

@@ -127,31 +127,51 @@ pub async fn acquire<C: SqlTextClient>(
         "UPDATE {offset_table} SET epoch = {epoch}, updated_at = CURRENT_TIMESTAMP WHERE {sink_filter}{scope} AND epoch < {epoch}"
     );
     let insert_stream = insert(client, cx, &cx.stream, epoch);
-    let streams = format!(
-        "SELECT stream, CAST(epoch AS CHAR), CAST(sequence AS CHAR), HEX(position) FROM {offset_table} \
-         WHERE {sink_filter} AND stream <> '' ORDER BY stream"
-    );
+    let streams = select_streams(client, cx);
     let mut committed = Vec::new();
     for row in query_last(client, &[&bump_epoch, &insert_stream, &streams]).await? {
-        let name = row.first().cloned().flatten().unwrap_or_default();
         let stream_epoch = from_db_integer(integer(&row, 1)?.unwrap_or_default())?;
-        if *name == *cx.stream && stream_epoch > cx.epoch {
+        if row.first().and_then(Option::as_deref) == Some(&*cx.stream) && stream_epoch > cx.epoch {
             client.query_as_text("ROLLBACK").await?;
-            return Err(fenced(&name, stream_epoch, cx.epoch));
+            return Err(fenced(&cx.stream, stream_epoch, cx.epoch));
         }
-        let Some(last) = integer(&row, 2)? else {
-            continue;
-        };
-        let position = stored_position(row.get(3).and_then(Option::as_deref))?;
-        committed.push(CommittedOffset {
-            stream: Text::from(name),
-            epoch: stream_epoch,
-            last: from_db_integer(last)?,
-            position,
-        });
+        committed.extend(parse_committed(&row)?);
     }
     client.query_as_text("COMMIT").await?;
     Ok(committed)
+}
+
+/// Reads the committed offsets of all of a sink's streams.
+pub async fn read_all<C: SqlTextClient>(
+    client: &mut C,
+    cx: &SinkContext,
+) -> Result<Vec<CommittedOffset>, ConnectorError> {
+    let streams = select_streams(client, cx);
+    let rows = query_last(client, &[&streams]).await?;
+    rows.iter()
+        .filter_map(|row| parse_committed(row).transpose())
+        .collect()
+}
+
+fn select_streams<C: SqlTextClient>(client: &C, cx: &SinkContext) -> String {
+    format!(
+        "SELECT stream, CAST(epoch AS CHAR), CAST(sequence AS CHAR), HEX(position) FROM {} \
+         WHERE {} AND stream <> '' ORDER BY stream",
+        client.offset_table_name(),
+        sink_predicate(client, cx)
+    )
+}
+
+fn parse_committed(row: &SqlTextRow) -> Result<Option<CommittedOffset>, ConnectorError> {
+    let Some(last) = integer(row, 2)? else {
+        return Ok(None);
+    };
+    Ok(Some(CommittedOffset {
+        stream: Text::from(row.first().cloned().flatten().unwrap_or_default()),
+        epoch: from_db_integer(integer(row, 1)?.unwrap_or_default())?,
+        last: from_db_integer(last)?,
+        position: stored_position(row.get(3).and_then(Option::as_deref))?,
+    }))
 }
 
 /// Decodes the hex-encoded position of an offset row.

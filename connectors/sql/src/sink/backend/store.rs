@@ -252,6 +252,12 @@ pub trait SqlSinkConnection: Send + 'static {
         cx: &SinkContext,
     ) -> Result<Vec<CommittedOffset>, ConnectorError>;
 
+    /// Returns the committed offsets again, without a lock.
+    async fn read_offsets(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<CommittedOffset>, ConnectorError>;
+
     /// Releases any locks still held by one of this sink's earlier connections.
     async fn release_stale_locks(&mut self, cx: &SinkContext) -> Result<(), ConnectorError> {
         let _ = cx;

@@ -411,7 +411,7 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         let empty = cx.empty_batch();
         let read = async {
             read_committed(&mut session.store, cx, &empty).await?;
-            session.store.acquire_offsets(cx).await
+            session.store.read_offsets(cx).await
         };
         self.committed = timeout(*limit, read)
             .await
