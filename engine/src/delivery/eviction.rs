@@ -3,9 +3,12 @@
 //! The writer offers the messages of its failing write. Once an operator asks, it bisects them
 //! without backing off, and dead-letters the first that fails by itself.
 
-use std::ops::RangeInclusive;
+use std::{collections::VecDeque, ops::RangeInclusive};
 
 use crate::primitives::mutex::Mutex;
+
+/// I9: how many completed requests are remembered.
+const EVICTED_MAX: usize = 1_024;
 
 #[derive(Debug, Default)]
 pub(super) struct Eviction(Mutex<EvictionState>);
@@ -14,6 +17,7 @@ pub(super) struct Eviction(Mutex<EvictionState>);
 struct EvictionState {
     offered: Option<RangeInclusive<u64>>,
     requested: Option<RangeInclusive<u64>>,
+    evicted: VecDeque<u64>,
 }
 
 impl Eviction {
@@ -50,9 +54,23 @@ impl Eviction {
             .is_some_and(|seqs| seqs.contains(&seq))
     }
 
+    /// Returns whether a request for a message has been completed.
+    pub(super) fn has_evicted(&self, seq: u64) -> bool {
+        self.0.lock().evicted.contains(&seq)
+    }
+
     /// Ends the request, and returns the dead letter's reason.
     pub(super) fn complete(&self, error: &str) -> String {
-        *self.0.lock() = EvictionState::default();
+        let mut state = self.0.lock();
+        state.offered = None;
+        if let Some(seqs) = state.requested.take() {
+            state.evicted.truncate(EVICTED_MAX - 1);
+            state.evicted.push_front(*seqs.start());
+        }
+        Self::reason(error)
+    }
+
+    pub(super) fn reason(error: &str) -> String {
         format!("an operator gave up on this message: {error}")
     }
 }

@@ -233,7 +233,10 @@ impl<'a> ParkedEvaluator<'a> {
             );
         }
 
-        let mut evaluated = self.rehearse(&wanted).await?;
+        // Other steps would run twice, and may not give the same result again.
+        let mut reproducible = wanted.clone();
+        reproducible.retain(|record| delivery.is_reproducible(record.seq));
+        let mut evaluated = self.rehearse(&reproducible).await?;
         let changed: Vec<BufferEntry> = wanted
             .iter()
             .filter(|record| {

@@ -9,7 +9,7 @@ use std::{
 use async_trait::async_trait;
 use hermod_engine::{
     AcknowledgmentLevel, Engine, OwnerFenced, PositionReplica, Workflow, WorkflowPlan,
-    internal::BacklogKeys,
+    internal::{BacklogKeys, SavedOrders, give_orders},
 };
 use hermod_sdk::{Message, Position, RequestFailure::Answered, RequestUnit};
 use hermod_testkit::{is_long_run, sweep_seeds};
@@ -193,7 +193,7 @@ fn i13_edits_during_a_handover_hold_only_the_keys_that_they_give_to_the_backlog(
     scenario.set_edition(3);
     scenario.set("shard_key", "team");
     scenario.source.add([message(0, "A"), message(10, "B")]);
-    service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
+    service.fail(|numbers| (numbers[0] <= 5).then_some(Answered));
 
     let next_dir = tempfile::tempdir().unwrap();
     let logs = [scenario.dir.path(), next_dir.path()].map(open_log);
@@ -206,18 +206,30 @@ fn i13_edits_during_a_handover_hold_only_the_keys_that_they_give_to_the_backlog(
         first.drain(Duration::from_secs(5)).await;
 
         let former = Arc::new(FormerOwner::new(first));
-        let source = MemorySource::new([]);
+        let source = MemorySource::new([message(5, "E")]);
         scenario.plan.source = pull_source(&source);
         let edits = [
             (".n = .n", "A"),
             (r#"if .team == "A" { .team = "C" }"#, "C"),
             (r#"if .team == "A" { .team = "D" }"#, "D"),
+            (r#"if .team == "E" { .team = "A" }"#, "A"),
         ];
         for (round, (step, team)) in (2..).zip(edits) {
             stop(&former.run()).await;
             service.state().in_flight.clear();
             set_steps(&mut scenario, &[step]);
             source.add([message(10 * round, team), message(10 * round + 1, "B")]);
+
+            if round == 5 {
+                assert_eq!(service.state().accepted, [10, 21, 31, 41]);
+                // A fix gives a message that the next owner has parked the key of the former one's.
+                service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
+                let orders = SavedOrders {
+                    backlog_update: Some(1),
+                    sinks: Vec::new(),
+                };
+                give_orders(&engines[1], "w", orders);
+            }
 
             let mut ownership = MemoryCheckpointStore::default().ownership(round as u64, 2);
             ownership.replica = former.clone();
@@ -228,11 +240,11 @@ fn i13_edits_during_a_handover_hold_only_the_keys_that_they_give_to_the_backlog(
             until(&next, has_passed).await;
             sleep(Duration::from_secs(10)).await;
 
-            if round == 4 {
-                assert_eq!(service.state().accepted, [10, 21, 31, 41]);
+            if round == 5 {
+                assert!(!service.state().accepted.contains(&5));
                 service.fail(|_| None);
-                until(&next, || service.state().accepted.len() == 8).await;
-                assert_eq!(service.state().accepted[4], 0);
+                until(&next, || service.state().accepted.len() == 11).await;
+                assert_eq!(service.state().accepted[7], 0);
             }
             stop(&next).await;
         }

@@ -29,17 +29,18 @@ impl Checkpointer {
         let (_, end) = self.buffer.bounds();
         let last = self.last_checkpoint.lock().await;
 
-        let sinks: BTreeMap<String, BTreeSet<u64>> = self
+        let offer = |keys: &BTreeSet<u64>| {
+            let definitions = terms.offered.iter();
+            definitions.map(|it| (*it, keys.clone())).collect()
+        };
+        let sinks: BTreeMap<String, BTreeMap<u64, BTreeSet<u64>>> = self
             .sinks
             .iter()
             .zip(last.cursors.iter().zip(&last.parked_keys))
             .filter(|(_, (cursor, _))| **cursor >= end)
-            .filter_map(|(sink, (_, keys))| Some((sink.to_string(), keys.clone()?)))
+            .filter_map(|(sink, (_, keys))| Some((sink.to_string(), offer(keys.as_ref()?))))
             .collect();
-        (!sinks.is_empty()).then(|| BacklogKeys {
-            definitions: terms.offered.clone(),
-            sinks,
-        })
+        (!sinks.is_empty()).then_some(BacklogKeys { sinks })
     }
 
     pub(super) async fn wait_for_previous_owners(&self, replica: &dyn PositionReplica) {
@@ -54,12 +55,11 @@ impl Checkpointer {
     /// Runs until it is canceled.
     async fn follow_earlier_keys(&self, replica: &dyn PositionReplica) {
         loop {
-            if let Some(mut earlier) = replica.keys_of_previous_owners(self.buffer.stream()).await
+            if let Some(earlier) = replica.keys_of_previous_owners(self.buffer.stream()).await
                 && let Some(terms) = &self.handover
-                && terms.needed.is_subset(&earlier.definitions)
             {
                 for (index, sink) in self.sinks.iter().enumerate() {
-                    if let Some(keys) = earlier.sinks.remove(&**sink) {
+                    if let Some(keys) = earlier.of(sink, &terms.needed) {
                         self.progress.set_earlier_keys(index, keys);
                     }
                 }

@@ -252,6 +252,7 @@ impl KeyParking {
                     self.unsearched_from = None;
                 }
             }
+            ParkingEvent::Checked { .. } if self.moves.are_known() => {}
             ParkingEvent::Checked { disputed, .. } => {
                 let waiting = queues.unadmitted();
                 for ticket in waiting.filter(|ticket| disputed.contains(&ticket.id.seq)) {
@@ -371,7 +372,12 @@ impl KeyParking {
             *held_from = from.min(*held_from);
         }
 
-        holds.extend(self.earlier_keys.iter().map(|key| (*key, 0)));
+        // A parked record stays in the queue of its old key, although it may now have one of the former owner's.
+        let moved = (self.earlier_keys.iter()).flat_map(|key| self.moves.old_keys(*key));
+        let is_unknown = self.has_earlier_keys() && queues.is_fenced();
+        let unknown = parked().map_while(|(key, _)| is_unknown.then_some(key));
+        let earlier = self.earlier_keys.iter().copied();
+        holds.extend(earlier.chain(moved).chain(unknown).map(|key| (key, 0)));
         queues.hold(holds);
         queues.await_check((!self.moves.are_known()).then_some(self.tasks.checked_until()));
     }

@@ -158,8 +158,8 @@ fn i14_a_queue_answers_while_a_lookup_fails_for_a_parked_message() {
     });
 }
 
-#[test]
-fn i14_a_queue_answers_while_a_fix_waits_for_a_lookup_of_a_parked_message() {
+/// Parks the keys 0 and 1, and gives them a lookup that fails for the first.
+fn fix_with_failing_lookup() -> (KeyedScenario, Vec<ReceivedMessage>, DoublingLookup) {
     let (mut scenario, held) = edit_while_held(8, ("mapping", json!({"vrl": ".a = 1"})), &[2]);
     scenario.run(async |workflow| {
         let passed = receive_exactly(workflow, 1).await;
@@ -176,6 +176,12 @@ fn i14_a_queue_answers_while_a_fix_waits_for_a_lookup_of_a_parked_message() {
     let source = SinkPlan::for_lookup("doubles", "memory", Arc::new(doubles.clone()));
     scenario.plan.sinks.push(source);
     scenario.backlog_update = 1;
+    (scenario, held, doubles)
+}
+
+#[test]
+fn i14_a_queue_answers_while_a_fix_waits_for_a_lookup_of_a_parked_message() {
+    let (scenario, held, doubles) = fix_with_failing_lookup();
 
     scenario.run(async |workflow| {
         until(workflow, || workflow.flows()[0].bottleneck.is_some()).await;
@@ -188,5 +194,20 @@ fn i14_a_queue_answers_while_a_fix_waits_for_a_lookup_of_a_parked_message() {
         doubles.fail_on(().into());
         let fixed = receive_exactly(workflow, 1).await;
         assert!(fixed[0].body.contains("twice"), "{}", fixed[0].body);
+    });
+}
+
+#[test]
+fn i16_one_unblock_makes_a_dead_letter_of_a_parked_message_that_waits_for_a_lookup() {
+    let (scenario, _, _) = fix_with_failing_lookup();
+    scenario.source.add([Message::new("3", r#"{"n":3}"#)]);
+
+    scenario.run(async |workflow| {
+        let started = Instant::now();
+        until(workflow, || workflow.flows()[0].blocking_seq == Some(0)).await;
+        assert!(workflow.dead_letter_blocking("out", None));
+        until(workflow, || workflow.status().dead_letters == Some(1)).await;
+        assert_eq!(seqs(&receive_exactly(workflow, 1).await), [3]);
+        assert!(started.elapsed() < 60 * SECOND);
     });
 }

@@ -5,7 +5,7 @@ use hermod_sdk::Message;
 use super::{ChunkOutput, GraphEvaluator};
 use crate::{
     buffer::BufferEntry,
-    delivery::{FlowControl, dispatcher::GraphVersion},
+    delivery::{FlowControl, dispatcher::GraphVersion, eviction::Eviction},
     graph::{GraphInput, SinkSet},
     primitives::stop::StopReason,
     tables::is_table_change,
@@ -84,11 +84,7 @@ impl GraphEvaluator {
         let mut released = self.skipping(seq, waiting);
         push_stand_in(entry, released, output);
 
-        let reason = self
-            .evictable_flows(enabled_sinks)
-            .find(|flow| flow.step_eviction.is_requested(seq))
-            .map(|flow| flow.step_eviction.complete("its lookup had no result yet"));
-        if let Some(reason) = reason {
+        if let Some(reason) = self.take_eviction(seq, enabled_sinks) {
             let input = GraphInput {
                 message: entry.message.clone(),
                 is_raw,
@@ -111,6 +107,19 @@ impl GraphEvaluator {
             self.fetches.cancel();
         }
         released
+    }
+
+    /// Returns the dead letter's reason, if an operator has given up on a message.
+    fn take_eviction(&self, seq: u64, sinks: SinkSet) -> Option<String> {
+        const ERROR: &str = "its lookup had no result yet";
+        self.evictable_flows(sinks).find_map(|flow| {
+            let eviction = &flow.step_eviction;
+            if eviction.is_requested(seq) {
+                return Some(eviction.complete(ERROR));
+            }
+            // The steps run several times on a parked message, and one request is for all of those.
+            (!self.cx.is_in_turn && eviction.has_evicted(seq)).then(|| Eviction::reason(ERROR))
+        })
     }
 
     /// Sets or clears the message that an operator can unblock. It holds up all of these sinks.

@@ -62,7 +62,7 @@ impl KeyMoves {
         &self,
         delivery: &SinkDelivery,
         records: &BTreeSet<(u64, u64)>,
-    ) -> Result<BTreeSet<u64>, StopReason> {
+    ) -> BTreeSet<u64> {
         let mut disputed = BTreeSet::new();
         for (&from, opaque) in &self.opaque {
             let [version, next, ..] = delivery.steps.versions.since(from) else {
@@ -72,10 +72,11 @@ impl KeyMoves {
             let seqs: Vec<u64> = later.map(|(seq, _)| *seq).collect();
 
             let outputs = rehearse_buffered(delivery.steps.as_if(version), delivery, &seqs);
-            let Ok(outputs) = timeout(REHEARSAL_TIMEOUT, outputs).await else {
-                return Ok(seqs.into_iter().collect());
+            // In doubt, all wait. The read also fails if they have stopped waiting, and are delivered.
+            let Ok(Ok(outputs)) = timeout(REHEARSAL_TIMEOUT, outputs).await else {
+                return seqs.into_iter().collect();
             };
-            for (seq, outputs) in outputs? {
+            for (seq, outputs) in outputs {
                 let mut old_keys = outputs
                     .iter()
                     .map(|output| delivery.queue_of(RecordId { seq, part: 0 }, output));
@@ -84,11 +85,20 @@ impl KeyMoves {
                 }
             }
         }
-        Ok(disputed)
+        disputed
     }
 
     pub(super) fn new_keys(&self) -> impl Iterator<Item = u64> {
         self.moved.keys().copied()
+    }
+
+    /// Returns the parked keys with messages that now have a key.
+    pub(super) fn old_keys(&self, key: u64) -> impl Iterator<Item = u64> {
+        self.moved
+            .get(&key)
+            .into_iter()
+            .flat_map(HashMap::keys)
+            .copied()
     }
 
     /// Adds the moves of other records. Returns whether they are few enough to be followed.

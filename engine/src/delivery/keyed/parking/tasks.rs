@@ -156,7 +156,7 @@ impl ParkingTasks {
         self.running.spawn(async move {
             Ok(ParkingEvent::Checked {
                 until: last + 1,
-                disputed: unknown.disputed(&delivery, &records).await?,
+                disputed: unknown.disputed(&delivery, &records).await,
             })
         });
     }
