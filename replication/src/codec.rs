@@ -1,9 +1,10 @@
 //! Binary encoding of entries, checkpoints and RPCs: a format byte followed by postcard.
 
-use std::{cell::RefCell, io};
+use std::{cell::RefCell, io, ptr};
 
 use bytes::Bytes;
-use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
+use postcard::ser_flavors::{Flavor, Size, io::WriteFlavor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
 
 /// Set in every format byte of this crate, and in none of the metadata store's. It tells their RPCs
 /// apart.
@@ -13,11 +14,13 @@ const GROUP_FLAG: u8 = 0x80;
 const VERSION: u8 = 1;
 
 /// Smaller payloads are copied, because they would keep a much larger buffer alive (I9).
-const SHARED_BYTES_MIN: usize = 16 << 10;
+pub(crate) const SHARED_BYTES_MIN: usize = 16 << 10;
 
 thread_local! {
     /// What [`decode_shared`] is reading. serde cannot pass it down through openraft's types.
     static INPUT: RefCell<Option<Bytes>> = const { RefCell::new(None) };
+    /// The large payload that is being encoded. serde passes on only a slice of it.
+    static LENT: RefCell<Option<Bytes>> = const { RefCell::new(None) };
 }
 
 /// Returns whether this crate encoded the bytes, in any version.
@@ -27,7 +30,7 @@ pub(crate) fn is_group_format(bytes: &[u8]) -> bool {
 
 /// Returns the size of a value's encoding, without reading its byte strings.
 pub(crate) fn encoded_len<T: Serialize>(value: &T) -> io::Result<usize> {
-    let bytes = postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default());
+    let bytes = postcard::serialize_with_flavor(value, Size::default());
     Ok(1 + bytes.map_err(io::Error::other)?)
 }
 
@@ -42,6 +45,80 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
     let mut buffer = Vec::with_capacity(encoded_len(value)?);
     encode_into(value, &mut buffer)?;
     Ok(buffer)
+}
+
+/// Like [`encode`], in parts, so that payloads of at least `shared_min` bytes need no copy.
+pub(crate) fn encode_parts<T: Serialize>(value: &T, shared_min: usize) -> io::Result<Vec<Bytes>> {
+    // I9: the parts are kept, and only their length is counted.
+    let copied_bytes =
+        postcard::serialize_with_flavor(value, Lending::new(Size::default(), shared_min));
+    let (copied_bytes, _) = copied_bytes.map_err(io::Error::other)?;
+    let mut buffer = Vec::with_capacity(1 + copied_bytes);
+    buffer.push(GROUP_FLAG | VERSION);
+    let output = Lending::new(WriteFlavor::new(buffer), shared_min);
+    let (buffer, lent) =
+        postcard::serialize_with_flavor(value, output).map_err(io::Error::other)?;
+
+    let mut rest = Bytes::from(buffer);
+    let mut parts = Vec::with_capacity(2 * lent.len() + 1);
+    for (offset, payload) in lent {
+        let before = rest.len() - (copied_bytes - offset);
+        parts.extend([rest.split_to(before), payload]);
+    }
+    parts.push(rest);
+    Ok(parts)
+}
+
+/// Keeps large payloads out of an output.
+struct Lending<F> {
+    output: F,
+    shared_min: usize,
+    output_bytes: usize,
+    /// Each with its offset in the output.
+    lent: Vec<(usize, Bytes)>,
+}
+
+impl<F> Lending<F> {
+    fn new(output: F, shared_min: usize) -> Self {
+        Self {
+            output,
+            shared_min,
+            output_bytes: 0,
+            lent: Vec::new(),
+        }
+    }
+}
+
+impl<F: Flavor> Flavor for Lending<F> {
+    type Output = (F::Output, Vec<(usize, Bytes)>);
+
+    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+        self.try_extend(&[byte])
+    }
+
+    fn try_extend(&mut self, data: &[u8]) -> postcard::Result<()> {
+        if data.len() >= self.shared_min
+            && let Some(payload) = LENT.take().filter(|lent| ptr::eq(&raw const **lent, data))
+        {
+            self.lent.push((self.output_bytes, payload));
+            return Ok(());
+        }
+
+        self.output_bytes += data.len();
+        self.output.try_extend(data)
+    }
+
+    fn finalize(self) -> postcard::Result<Self::Output> {
+        Ok((self.output.finalize()?, self.lent))
+    }
+}
+
+/// Encodes a field that [`encode_parts`] may refer to.
+pub(crate) fn lend<S: Serializer>(payload: &Bytes, serializer: S) -> Result<S::Ok, S::Error> {
+    LENT.set((payload.len() >= SHARED_BYTES_MIN).then(|| payload.clone()));
+    let encoded = serializer.serialize_bytes(payload);
+    LENT.set(None);
+    encoded
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
@@ -102,6 +179,11 @@ mod tests {
                 input.as_ptr_range().contains(&decoded.bytes.as_ptr()),
                 is_shared
             );
+
+            let parts = encode_parts(&data, SHARED_BYTES_MIN).unwrap();
+            assert_eq!(parts.concat(), input);
+            let mut starts = parts.iter().map(|part| part.as_ptr());
+            assert_eq!(starts.any(|start| start == data.bytes.as_ptr()), is_shared);
         }
     }
 }

@@ -245,11 +245,21 @@ impl GroupRaftLog {
     ) -> io::Result<AppendTicket> {
         let first = entries.first().map(|entry| entry.log_id.index);
         let first = first.unwrap_or_else(|| self.stored_range().end);
+        let is_large = |entry: &GroupEntry| entry_bytes(entry) >= codec::SHARED_BYTES_MIN;
+        let is_shared = entries.iter().any(is_large);
         let ticket = self.enqueue(|| {
-            let mut batch = self.writer.entries_from(first, bytes)?;
+            let copied_bytes = if is_shared { 0 } else { bytes };
+            let mut batch = self.writer.entries_from(first, copied_bytes)?;
             for entry in &entries {
-                // Encoding cannot fail, because measuring the entry did not.
-                batch.append_with(self.stream, |out| drop(codec::encode_into(entry, out)));
+                if is_shared {
+                    batch.append_parts(
+                        self.stream,
+                        codec::encode_parts(entry, codec::SHARED_BYTES_MIN)?,
+                    );
+                } else {
+                    // Encoding cannot fail, because measuring the entry did not.
+                    batch.append_with(self.stream, |out| drop(codec::encode_into(entry, out)));
+                }
             }
             Ok(batch)
         });

@@ -22,6 +22,9 @@ pub(crate) use message::{
     Recipient, ReplicaReport, SegmentRange, Survey,
 };
 
+/// A smaller payload is copied, because what follows it would take a write to the socket of its own.
+const SHARED_BYTES_MIN: usize = 64 << 10;
+
 /// Where a node can be reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeAddress {
@@ -113,23 +116,26 @@ impl GroupClient {
             GroupMessage::Chunk(_) | GroupMessage::Read(_) => RpcTopic::RaftSnapshot,
             _ => RpcTopic::RaftAppend,
         };
-        let body = codec::encode(&GroupRequest {
+        let body = GroupRequest {
             group: self.group,
             recipient,
             message,
             claim,
-        });
+        };
+        let parts = codec::encode_parts(&body, SHARED_BYTES_MIN);
+        let mut parts = parts.map_err(|error| unknown(error.to_string()))?;
+        drop(body);
         let request = RpcRequest {
             cluster,
             from: self.local.node,
             to: node,
             topic,
-            body: body.map_err(|error| unknown(error.to_string()))?.into(),
+            body: parts.remove(0),
         };
 
         let timeout = timeout + self.strain.allowance();
-        let response = tokio::time::timeout(timeout, self.channel.call(&address, request, timeout));
-        let response = response
+        let response = (self.channel).call_in_parts(&address, request, &parts, timeout);
+        let response = tokio::time::timeout(timeout, response)
             .await
             .map_err(|error| unknown(error.to_string()))??;
         codec::decode_shared(&response).map_err(|error| unknown(error.to_string()))

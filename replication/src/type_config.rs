@@ -112,7 +112,10 @@ impl SegmentOp {
 /// Bytes followed by a run of zeros, which is stored as its length.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PaddedBytes {
-    #[serde(deserialize_with = "crate::codec::payload")]
+    #[serde(
+        serialize_with = "crate::codec::lend",
+        deserialize_with = "crate::codec::payload"
+    )]
     pub(crate) bytes: Bytes,
     pub(crate) zeros: u64,
 }

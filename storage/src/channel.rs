@@ -7,6 +7,7 @@ mod identity;
 mod link;
 mod listener;
 mod mismatches;
+mod parts;
 mod router;
 mod service;
 mod tasks;
@@ -181,6 +182,22 @@ pub trait RpcChannel: Send + Sync + 'static {
         call: RpcRequest,
         timeout: Duration,
     ) -> Result<Bytes, RpcError>;
+
+    /// The same for a body that goes on with `more`, which a connection sends without joining it.
+    /// No release promises this.
+    #[doc(hidden)]
+    async fn call_in_parts(
+        &self,
+        address: &str,
+        mut call: RpcRequest,
+        more: &[Bytes],
+        timeout: Duration,
+    ) -> Result<Bytes, RpcError> {
+        if !more.is_empty() {
+            call.body = [&[call.body], more].concat().concat().into();
+        }
+        self.call(address, call, timeout).await
+    }
 }
 
 /// Handles incoming RPCs.

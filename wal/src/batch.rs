@@ -1,5 +1,8 @@
 //! Batches, the unit of atomicity and durability.
 
+use bytes::Bytes;
+
+use crate::format::detached::DetachedRecord;
 use crate::format::frame::{FRAME_BYTES, FrameOp, FrameOpKind, OP_BYTES, put_op};
 use crate::format::span::{FrameOpSpan, FrameOpSpans};
 use crate::format::{NAME_BYTES_MAX, REGISTER_BYTES_MAX, align8};
@@ -13,6 +16,8 @@ use crate::{AppendError, Seq, StreamId};
 pub struct Batch {
     /// The encoded frame. Its header, sequence numbers and checksums are filled in later.
     pub(crate) buffer: Vec<u8>,
+    /// The records that follow it.
+    pub(crate) detached: Vec<DetachedRecord>,
     pub(crate) spans: FrameOpSpans,
     pub(crate) reserved: bool,
     pub(crate) error: Option<AppendError>,
@@ -39,6 +44,7 @@ impl Batch {
         buffer.resize(FRAME_BYTES, 0);
         Self {
             buffer,
+            detached: Vec::new(),
             spans: FrameOpSpans::None,
             reserved: false,
             error: None,
@@ -64,6 +70,22 @@ impl Batch {
     pub fn append_with(&mut self, stream: StreamId, encode: impl FnOnce(&mut Vec<u8>)) {
         self.records += 1;
         self.push(FrameOpKind::Append, stream, Seq::ZERO, encode);
+    }
+
+    /// Appends a record that consists of these parts. They are not copied, unless an operation of
+    /// another method follows. No release promises this.
+    #[doc(hidden)]
+    pub fn append_parts(&mut self, stream: StreamId, parts: Vec<Bytes>) {
+        let op = FrameOp {
+            kind: FrameOpKind::Append,
+            stream,
+            seq: Seq::ZERO,
+            offset: self.bytes(),
+            payload_bytes: parts.iter().map(Bytes::len).sum(),
+        };
+        self.records += 1;
+        self.detached.push(DetachedRecord::new(op, parts));
+        self.add_span(op);
     }
 
     /// Sets a register. The value is limited to 64 KiB and the name to 512 bytes.
@@ -147,7 +169,7 @@ impl Batch {
 
     /// Returns the batch's size on disk, in bytes.
     pub fn bytes(&self) -> usize {
-        self.buffer.len()
+        (self.detached.last()).map_or(self.buffer.len(), |last| last.op.end())
     }
 
     /// Creates a batch that declares a new stream.
@@ -176,6 +198,10 @@ impl Batch {
         seq: Seq,
         encode: impl FnOnce(&mut Vec<u8>),
     ) {
+        for record in self.detached.drain(..) {
+            record.attach_to(&mut self.buffer);
+        }
+
         let offset = self.buffer.len();
         self.buffer.resize(offset + OP_BYTES, 0);
         encode(&mut self.buffer);
@@ -185,21 +211,25 @@ impl Batch {
             return;
         };
         self.buffer.resize(align8(self.buffer.len()), 0);
-        if u32::try_from(self.buffer.len()).is_err() {
+        let op = FrameOp {
+            kind,
+            stream,
+            seq,
+            offset,
+            payload_bytes,
+        };
+        put_op(&mut self.buffer, op);
+        self.add_span(op);
+    }
+
+    fn add_span(&mut self, op: FrameOp) {
+        let Ok(end) = u32::try_from(op.end()) else {
             // Far larger than any segment, so `append` will reject the batch as too large.
             return;
-        }
-        put_op(
-            &mut self.buffer,
-            FrameOp {
-                kind,
-                stream,
-                seq,
-                offset,
-                payload_bytes,
-            },
-        );
-        let (offset, end) = (offset as u32, self.buffer.len() as u32);
+        };
+        let FrameOp {
+            kind, stream, seq, ..
+        } = op;
         let extends_span = |last: &FrameOpSpan| {
             let in_order =
                 kind == FrameOpKind::Append || (kind == FrameOpKind::Move && last.next() == seq);
@@ -217,7 +247,7 @@ impl Batch {
                     stream,
                     seq,
                     count,
-                    start: offset,
+                    start: op.offset as u32,
                     end,
                 });
             }

@@ -124,6 +124,12 @@ pub trait DiskFile: Send + Sync + Debug {
     }
     /// Writes all of `bytes` at an offset.
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
+    /// Writes consecutive parts, none of which is empty, and may change the slices.
+    #[doc(hidden)]
+    fn write_parts_at(&self, parts: &mut [io::IoSlice<'_>], offset: u64) -> io::Result<()> {
+        let parts: Vec<&[u8]> = parts.iter().map(|part| &**part).collect();
+        self.write_at(&parts.concat(), offset)
+    }
     /// Makes written data durable, with the metadata needed to read it (fdatasync).
     fn sync_data(&self) -> io::Result<()>;
     /// Writes all of `bytes` at an offset and makes the file's data durable. An error means that

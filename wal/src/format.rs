@@ -94,6 +94,7 @@
 
 pub(crate) mod compression;
 pub(crate) mod contents;
+pub(crate) mod detached;
 pub(crate) mod file_name;
 pub(crate) mod frame;
 pub(crate) mod relocation;

@@ -10,6 +10,7 @@ mod failure;
 mod overlap;
 mod publish;
 mod roll;
+mod splices;
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -21,7 +22,8 @@ use crate::batch::Batch;
 use crate::disk::{GroupWrite, OverlappingFile};
 use crate::format::PAGE_BYTES;
 use crate::format::compression::FrameCompressor;
-use crate::format::frame::{FRAME_BYTES, FrameOpKind, compress_frame, seal};
+use crate::format::detached::DetachedRecord;
+use crate::format::frame::{FRAME_BYTES, FrameOpKind, compress_frame, seal, seal_parts};
 use crate::options::{BatchCompression, LogOptions, SyncPolicy};
 use crate::segment::ActiveSegment;
 use crate::segment::index::FrameLocation;
@@ -32,6 +34,7 @@ use crate::signal::wake_all;
 use crate::write::background_sync::SegmentBackgroundSync;
 use crate::write::overlap::{GroupFailed, GroupsInFlight};
 use crate::write::publish::WrittenGroup;
+use crate::write::splices::GroupSplices;
 use crate::{AppendError, Seq};
 
 /// Space reserved at the end of a segment for markers.
@@ -79,6 +82,7 @@ pub(crate) struct LogSegmentWriter {
     /// checksums.
     buffer: Vec<u8>,
     sealed_bytes: usize,
+    splices: GroupSplices,
     checksums: Vec<u8>,
     /// The frame compressor, if compression is enabled.
     compressor: Option<FrameCompressor>,
@@ -126,6 +130,7 @@ impl LogSegmentWriter {
             locations: Vec::new(),
             buffer: Vec::new(),
             sealed_bytes: 0,
+            splices: GroupSplices::default(),
             checksums: Vec::new(),
             compressor: (options.compression == BatchCompression::Lz4)
                 .then(FrameCompressor::default),
@@ -330,8 +335,8 @@ impl LogSegmentWriter {
 
     fn limits(&self, space: usize) -> WriteGroupLimits {
         WriteGroupLimits {
-            bytes_max: self.group_bytes_max,
-            segment_space: space,
+            bytes_max: self.group_bytes_max.saturating_sub(self.splices.bytes()),
+            segment_space: space - self.splices.bytes(),
             // Compression changes a frame's length, so frames cannot be laid out in advance.
             copy_inline: self.compressor.is_none(),
         }
@@ -353,7 +358,7 @@ impl LogSegmentWriter {
 
     /// Writes and syncs the assembled group, then wakes its waiters.
     fn write_group(&mut self, previous_end: u32) {
-        let frame_bytes = self.buffer.len();
+        let frame_bytes = self.buffer.len() + self.splices.bytes();
         let sync = self.policy == SyncPolicy::Always;
         if let Err(error) = self.write_buffer(sync) {
             self.active.end = previous_end;
@@ -412,22 +417,44 @@ impl LogSegmentWriter {
     /// Lays out the group's frames from index `from` on and fills in their numbers and checksums.
     fn seal_from(&mut self, from: usize) {
         let seed = self.active.header.seed();
+        let may_splice = self.compressor.is_none() && self.active.file.overlapping().is_none();
         for (index, batch) in self.group.iter().enumerate().skip(from) {
             let start = self.sealed_bytes;
+            let start_in_group = start + self.splices.bytes();
+            self.sealed_bytes += batch.bytes;
+            let mut detached: &[DetachedRecord] = &[];
             if let Some(frame) = &batch.frame {
-                self.buffer.extend_from_slice(frame);
+                self.buffer.extend_from_slice(&frame.head);
+                if may_splice {
+                    detached = frame.detached();
+                } else {
+                    for record in frame.detached() {
+                        record.attach_to(&mut self.buffer);
+                    }
+                }
+                self.sealed_bytes = self.buffer.len();
             }
+
             let numbers = (self.next_frame + index as u64, self.synced_frame);
             let appends = batch
                 .spans
                 .iter()
                 .filter(|span| span.kind == FrameOpKind::Append);
             let mut seqs = appends.flat_map(|span| span.seq.0..span.next().0);
-            let frame = &mut self.buffer[start..start + batch.bytes];
-            seal(seed, frame, numbers, &mut self.checksums, |_| {
-                Seq(seqs.next().unwrap_or_default())
-            });
-            self.sealed_bytes = start + batch.bytes;
+            let frame = &mut self.buffer[start..self.sealed_bytes];
+            let mut headers: Vec<_> = detached.iter().map(|record| record.header).collect();
+            seal_parts(
+                seed,
+                frame,
+                &mut headers,
+                numbers,
+                &mut self.checksums,
+                |_| Seq(seqs.next().unwrap_or_default()),
+            );
+            for (header, record) in headers.iter().zip(detached) {
+                self.splices.insert(self.sealed_bytes, header, record);
+            }
+
             let is_compressed = match &mut self.compressor {
                 Some(compressor) => compress_frame(seed, &mut self.buffer, start, compressor),
                 None => false,
@@ -436,8 +463,8 @@ impl LogSegmentWriter {
                 self.sealed_bytes = self.buffer.len();
             }
             self.locations.push(FrameLocation {
-                start: self.active.end + start as u32,
-                end: self.active.end + self.sealed_bytes as u32,
+                start: self.active.end + start_in_group as u32,
+                end: self.active.end + (self.sealed_bytes + self.splices.bytes()) as u32,
                 uncompressed_bytes: is_compressed.then_some(batch.bytes as u32),
             });
         }
@@ -445,13 +472,18 @@ impl LogSegmentWriter {
 
     /// Writes the buffer at the end of the segment, followed by zero padding.
     fn write_buffer(&mut self, sync: bool) -> io::Result<()> {
-        let frame_bytes = self.buffer.len();
+        let splices = std::mem::take(&mut self.splices);
+        let frame_bytes = self.buffer.len() + splices.bytes();
         let end = self.active.end + frame_bytes as u32;
         let padded = self.active.padded_end(end, frame_bytes);
-        self.buffer.resize(frame_bytes + (padded - end) as usize, 0);
+        self.buffer
+            .resize(self.buffer.len() + (padded - end) as usize, 0);
         let (file, offset) = (&self.active.file, u64::from(self.active.end));
-        if sync {
-            // I1: sync before anything is acknowledged.
+        // I1: sync before anything is acknowledged.
+        if splices.bytes() > 0 {
+            file.write_parts_at(&mut splices.interleave(&self.buffer), offset)?;
+            if sync { file.sync_data() } else { Ok(()) }
+        } else if sync {
             file.write_and_sync(&self.buffer, offset)
         } else {
             file.write_at(&self.buffer, offset)

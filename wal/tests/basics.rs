@@ -6,8 +6,8 @@ use std::ops::Range;
 use hermod_testkit::wait_for;
 use hermod_wal::disk::SimDisk;
 use hermod_wal::{
-    AppendError, Batch, Log, LogOpenError, LogOptions, LogReadError, LogReadLimit, LogStreamRecord,
-    Lsn, ReadVisibility, Seq, StreamId,
+    AppendError, Batch, BatchCompression, Log, LogOpenError, LogOptions, LogReadError,
+    LogReadLimit, LogStreamRecord, Lsn, ReadVisibility, Seq, StreamId,
 };
 use tempfile::TempDir;
 
@@ -361,4 +361,51 @@ fn watermark_passes_batch_once_it_is_durable() {
     assert!(lsn >= log.watermark() || ticket.outcome().is_some());
     ticket.wait().unwrap();
     assert!(log.watermark() > lsn);
+}
+
+#[test]
+fn records_in_parts_share_groups_with_others_and_read_like_them() {
+    for compression in [BatchCompression::Off, BatchCompression::Lz4] {
+        let dir = tempfile::tempdir().unwrap();
+        let options = LogOptions {
+            segment_bytes: 1 << 20,
+            compression,
+            ..small_options_in(&dir)
+        };
+        let log = Log::open(options.clone()).unwrap();
+        let stream = log.stream("a").unwrap();
+
+        let mut expected = Vec::new();
+        let mut tickets = Vec::new();
+        for n in 0..60u8 {
+            let mut batch = Batch::new();
+            batch.append(stream, &[n; 5]);
+            expected.push(vec![n; 5]);
+            // The last has more parts than one system call takes.
+            for (count, bytes) in [(3, 30_001), (0, 0), (1500, 3)]
+                .into_iter()
+                .take(usize::from(n % 4))
+            {
+                let parts: Vec<_> = (0..count)
+                    .map(|part: usize| vec![n ^ part as u8; bytes])
+                    .collect();
+                expected.push(parts.concat());
+                batch.append_parts(stream, parts.into_iter().map(Into::into).collect());
+            }
+            tickets.push(log.append(batch).unwrap());
+        }
+
+        let read = |log: &Log| {
+            let records = read_all(log, stream, Seq(0));
+            records.iter().map(|record| &record.payload).eq(&expected)
+        };
+        for ticket in tickets {
+            ticket.wait().unwrap();
+        }
+        assert!(read(&log));
+        log.close().unwrap();
+
+        let log = Log::open(options).unwrap();
+        assert!(log.recovery().damage.is_empty() && read(&log));
+    }
 }

@@ -132,7 +132,13 @@ impl LogModel {
         match change {
             BatchChange::Append { bytes, .. } => {
                 self.serial += 1;
-                batch.append(stream_id, &payload((*bytes, self.serial)));
+                let mut payload = bytes::Bytes::from(payload((*bytes, self.serial)));
+                if self.serial.is_multiple_of(3) {
+                    batch.append(stream_id, &payload);
+                } else {
+                    let first = payload.split_to(payload.len() / 3);
+                    batch.append_parts(stream_id, vec![first, payload]);
+                }
                 model.records.push((*bytes, self.serial));
             }
             BatchChange::Trim { below, .. } => {

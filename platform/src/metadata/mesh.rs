@@ -54,12 +54,22 @@ impl RpcChannel for MeshChannel {
         call: RpcRequest,
         timeout: Duration,
     ) -> Result<Bytes, RpcError> {
+        self.call_in_parts(address, call, &[], timeout).await
+    }
+
+    async fn call_in_parts(
+        &self,
+        address: &str,
+        call: RpcRequest,
+        more: &[Bytes],
+        timeout: Duration,
+    ) -> Result<Bytes, RpcError> {
         let target = call.to;
         let relay = self.links.relay_for(target);
         let Some(relay) = relay.filter(|_| call.topic != PROBE_TOPIC) else {
             return self
                 .runtime
-                .adopt(self.direct.call(address, call, timeout))
+                .adopt(self.direct.call_in_parts(address, call, more, timeout))
                 .await;
         };
 
@@ -71,7 +81,7 @@ impl RpcChannel for MeshChannel {
         };
         tokio::select! {
             biased;
-            response = self.runtime.adopt(self.direct.call(&relay.address, call, timeout)) => response,
+            response = self.runtime.adopt(self.direct.call_in_parts(&relay.address, call, more, timeout)) => response,
             () = route_lost => Err(RpcError::Unknown {
                 address: address.to_owned(),
                 reason: format!("the route through node `{}` was lost", relay.name),

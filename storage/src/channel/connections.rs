@@ -19,6 +19,7 @@ use super::{
     BODY_BYTES_MAX, NodeTlsIdentity, RpcChannel, RpcError, RpcRequest,
     budget::OVERHEAD_BYTES,
     link::{PeerConnection, PeerLink, RequestNotSent},
+    parts::RequestParts,
     service::REJECTED_METADATA_KEY,
     tasks::RpcTaskGroup,
     transport::{PeerDialer, TcpDialer},
@@ -96,11 +97,21 @@ impl RpcChannel for RpcConnectionPool {
         call: RpcRequest,
         timeout: Duration,
     ) -> Result<Bytes, RpcError> {
+        self.call_in_parts(address, call, &[], timeout).await
+    }
+
+    async fn call_in_parts(
+        &self,
+        address: &str,
+        call: RpcRequest,
+        more: &[Bytes],
+        timeout: Duration,
+    ) -> Result<Bytes, RpcError> {
         let deadline = Instant::now() + timeout;
-        if call.body.len() > BODY_BYTES_MAX {
+        let bytes = call.body.len() + more.iter().map(Bytes::len).sum::<usize>();
+        if bytes > BODY_BYTES_MAX {
             let reason = format!(
-                "a call of {} bytes exceeds the limit of {BODY_BYTES_MAX} and was not sent",
-                call.body.len()
+                "a call of {bytes} bytes exceeds the limit of {BODY_BYTES_MAX} and was not sent"
             );
             return Err(rejected(address, reason));
         }
@@ -118,7 +129,7 @@ impl RpcChannel for RpcConnectionPool {
                 Ok(Err(reason)) => return Err(unreachable(address, &*reason)),
                 Err(_) => return Err(unreachable(address, "timed out while connecting")),
             };
-            match exchange(connection, address, &call, deadline).await {
+            match exchange(connection, address, &call, more, deadline).await {
                 Err(ExchangeError::NotSent(text)) => reason = text,
                 Err(ExchangeError::Call(error)) => return Err(error),
                 Ok(body) => return Ok(body),
@@ -134,13 +145,14 @@ pub(super) enum ExchangeError {
 }
 
 pub(super) async fn exchange(
-    connection: PeerConnection,
+    mut connection: PeerConnection,
     address: &str,
     call: &RpcRequest,
+    more: &[Bytes],
     deadline: Instant,
 ) -> Result<Bytes, ExchangeError> {
     let remaining = deadline.saturating_duration_since(Instant::now());
-    let request = CallRequest {
+    let mut request = CallRequest {
         cluster: call.cluster,
         from: call.from,
         to: call.to,
@@ -150,6 +162,7 @@ pub(super) async fn exchange(
             .unwrap_or(u64::MAX)
             .max(1),
     };
+    connection.next_body = (!more.is_empty()).then(|| RequestParts::take_from(&mut request, more));
     let mut client =
         NodeClient::with_origin(connection, Uri::from_static("https://node.hermod.internal"))
             .max_encoding_message_size(BODY_BYTES_MAX + OVERHEAD_BYTES)

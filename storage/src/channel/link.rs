@@ -31,6 +31,7 @@ use super::{
     BoxedIo, ConnectionSide, NodeTlsIdentity, PeerDialer,
     listener::{CONNECTION_WINDOW, STREAM_WINDOW, STREAMS_MAX},
     mismatches::is_secret_mismatch,
+    parts::RequestParts,
     tasks::RpcTaskGroup,
 };
 
@@ -204,7 +205,10 @@ pub(super) async fn http2_handshake(
             debug!(address, %error, "connection to a node closed");
         }
     });
-    Ok(PeerConnection(sender))
+    Ok(PeerConnection {
+        sender,
+        next_body: None,
+    })
 }
 
 /// Formats an error and its causes on one line.
@@ -220,11 +224,15 @@ fn format_error_chain(error: &(dyn Error + 'static)) -> Arc<str> {
 
 /// An established connection that the gRPC client sends requests through.
 #[derive(Clone)]
-pub(super) struct PeerConnection(SendRequest<Body>);
+pub(super) struct PeerConnection {
+    sender: SendRequest<Body>,
+    /// Replaces the body of the next request.
+    pub(super) next_body: Option<RequestParts>,
+}
 
 impl PeerConnection {
     pub(super) fn is_closed(&self) -> bool {
-        self.0.is_closed()
+        self.sender.is_closed()
     }
 }
 
@@ -249,9 +257,12 @@ impl Service<Request<Body>> for PeerConnection {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         debug_assert_eq!(request.uri().scheme(), Some(&Scheme::HTTPS));
-        let sent = self.0.try_send_request(request);
+        if let Some(parts) = self.next_body.take() {
+            *request.body_mut() = Body::new(parts);
+        }
+        let sent = self.sender.try_send_request(request);
         Box::pin(async move {
             sent.await.map_err(|mut error| {
                 // hyper returns the request if and only if none of it was written.

@@ -68,7 +68,7 @@ impl RpcTunnelClient {
         let Ok(Ok(_permit)) = timeout_at(deadline, self.calls.acquire()).await else {
             return Err(unreachable(&self.name, "too many calls are queued"));
         };
-        match exchange(self.connection.clone(), &self.name, &call, deadline).await {
+        match exchange(self.connection.clone(), &self.name, &call, &[], deadline).await {
             Ok(body) => Ok(body),
             Err(ExchangeError::NotSent(reason)) => Err(unreachable(&self.name, reason)),
             Err(ExchangeError::Call(error)) => Err(error),

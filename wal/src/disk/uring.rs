@@ -131,6 +131,10 @@ impl DiskFile for UringFile {
         self.file.write_at(bytes, offset)
     }
 
+    fn write_parts_at(&self, parts: &mut [io::IoSlice<'_>], offset: u64) -> io::Result<()> {
+        self.file.write_parts_at(parts, offset)
+    }
+
     fn sync_data(&self) -> io::Result<()> {
         self.file.sync_data()
     }

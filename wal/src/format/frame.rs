@@ -259,13 +259,17 @@ pub(crate) fn ops(buffer: &[u8], from: usize, to: usize) -> impl Iterator<Item =
 /// sealed.
 pub(crate) fn put_op(buffer: &mut [u8], op: FrameOp) {
     let payload_crc = crc32fast::hash(op.payload(buffer));
-    let header = &mut buffer[op.offset..op.offset + OP_BYTES];
-    header.fill(0);
+    buffer[op.offset..op.payload_offset()].copy_from_slice(&op_header(op, payload_crc));
+}
+
+pub(crate) fn op_header(op: FrameOp, payload_crc: u32) -> [u8; OP_BYTES] {
+    let mut header = [0; OP_BYTES];
     header[0] = op.kind as u8;
-    put_u32(header, 4, op.payload_bytes as u32);
-    put_u64(header, 8, op.seq.0);
-    put_u32(header, 16, op.stream.0);
-    put_u32(header, 20, payload_crc);
+    put_u32(&mut header, 4, op.payload_bytes as u32);
+    put_u64(&mut header, 8, op.seq.0);
+    put_u32(&mut header, 16, op.stream.0);
+    put_u32(&mut header, 20, payload_crc);
+    header
 }
 
 /// Fills in a frame's number and checksums. `on_append` supplies the sequence number of each
@@ -273,24 +277,46 @@ pub(crate) fn put_op(buffer: &mut [u8], op: FrameOp) {
 pub(crate) fn seal(
     seed: ChecksumSeed,
     frame: &mut [u8],
+    numbers: (u64, u64),
+    checksums: &mut Vec<u8>,
+    on_append: impl FnMut(FrameOp) -> Seq,
+) {
+    seal_parts(seed, frame, &mut [], numbers, checksums, on_append);
+}
+
+/// The same for a frame that goes on with detached records, given their headers.
+pub(crate) fn seal_parts(
+    seed: ChecksumSeed,
+    frame: &mut [u8],
+    detached: &mut [[u8; OP_BYTES]],
     (number, durable): (u64, u64),
     checksums: &mut Vec<u8>,
     mut on_append: impl FnMut(FrameOp) -> Seq,
 ) {
     checksums.clear();
+    let mut seal_op = |op: FrameOp, header: &mut [u8]| {
+        if op.kind == FrameOpKind::Append {
+            put_u64(header, 8, on_append(op).0);
+        }
+        let mut fields = [0; 20];
+        fields.copy_from_slice(&header[..20]);
+        let checksum = seed.operation_checksum(fields, u32_at(header, 20));
+        put_u32(header, 20, checksum);
+        checksums.extend_from_slice(&checksum.to_le_bytes());
+        op.end()
+    };
+
     let mut offset = FRAME_BYTES;
     while let Some(op) = FrameOp::decode(frame, offset) {
-        if op.kind == FrameOpKind::Append {
-            put_u64(frame, offset + 8, on_append(op).0);
-        }
-        let mut header = [0; 20];
-        header.copy_from_slice(&frame[offset..offset + 20]);
-        let checksum = seed.operation_checksum(header, u32_at(frame, offset + 20));
-        put_u32(frame, offset + 20, checksum);
-        checksums.extend_from_slice(&checksum.to_le_bytes());
-        offset = op.end();
+        offset = seal_op(op, &mut frame[offset..]);
     }
-    let bytes = frame.len() as u32;
+    let mut end = frame.len();
+    for header in detached {
+        let op = FrameOp::decode_header(header, end).expect("the batch has encoded it");
+        end = seal_op(op, header);
+    }
+
+    let bytes = end as u32;
     put_u32(frame, 0, MAGIC);
     put_u32(frame, 4, bytes);
     put_u64(frame, 8, number);

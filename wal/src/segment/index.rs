@@ -4,8 +4,6 @@ mod file;
 
 use std::io;
 
-use bytes::Bytes;
-
 use crate::disk::DiskFile;
 use crate::format::frame::{FRAME_BYTES, FrameHeader, FrameOp, FrameOpKind, OP_BYTES, ops};
 use crate::format::salvage::{SalvagedOp, salvage};
@@ -116,7 +114,7 @@ impl SegmentIndex {
     pub(crate) fn add_span(
         &mut self,
         ops_span: &FrameOpSpan,
-        bytes: &Bytes,
+        ops: impl Iterator<Item = FrameOp>,
         location: &FrameLocation,
     ) {
         let moved = ops_span.kind == FrameOpKind::Move;
@@ -126,7 +124,7 @@ impl SegmentIndex {
             return;
         }
         let mut first = ops_span.seq;
-        for op in ops(bytes, ops_span.start as usize, ops_span.end as usize) {
+        for op in ops {
             let next = first.next();
             let span = location.span(op.offset as u32, op.end() as u32);
             self.add(ops_span.stream, SeqRange { first, next }, span, moved);
@@ -424,14 +422,14 @@ mod tests {
         index.begin_frame(&location(3 * PAGE_BYTES, 3 * PAGE_BYTES + 140));
         index.add_span(
             &ops_span(0),
-            &Bytes::new(),
+            std::iter::empty(),
             &location(3 * PAGE_BYTES, 3 * PAGE_BYTES + 140),
         );
         // A frame without records, such as a trim. The next record is in the same group.
         index.begin_frame(&location(4 * PAGE_BYTES, 4 * PAGE_BYTES + 64));
         let following = location(4 * PAGE_BYTES + 64, 4 * PAGE_BYTES + 204);
         index.begin_frame(&following);
-        index.add_span(&ops_span(1), &Bytes::new(), &following);
+        index.add_span(&ops_span(1), std::iter::empty(), &following);
         assert_eq!(index.runs(StreamId(1)).len(), 2);
     }
 }

@@ -34,6 +34,21 @@ async fn call_arrives_unchanged_and_gets_response() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn call_in_parts_arrives_as_one_body() {
+    let node = ChannelTestNode::start().await;
+    let connections = RpcConnectionPool::new(&identity());
+    let large = "x".repeat(100_000);
+    let more = [large.clone(), String::new(), "end".to_owned()].map(Bytes::from);
+    let mut joined = call(RpcTopic::Hello, "");
+    joined.body = format!("start{large}end").into();
+
+    let first = call(RpcTopic::Hello, "start");
+    let result = connections.call_in_parts(&node.address, first, &more, CALL_TIMEOUT);
+    assert!(result.await == Ok(Bytes::from(format!("{joined:?}, true"))));
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn rejection_includes_reason() {
     let node = ChannelTestNode::start().await;
     let connections = RpcConnectionPool::new(&identity());

@@ -8,6 +8,7 @@ use super::tail::{TailBatch, add_run, rewind_runs};
 use super::{LogMemoryState, LogPhase, LogStreamState, RegisterValues};
 use crate::batch::Batch;
 use crate::format::contents::LogStreamContents;
+use crate::format::detached::FrameBytes;
 use crate::format::frame::{FrameOp, FrameOpKind, OP_BYTES};
 use crate::format::relocation::{PART_BYTES, PARTS_MAX};
 use crate::format::span::FrameOpSpan;
@@ -269,11 +270,12 @@ impl LogMemoryState {
     fn commit(&mut self, batch: Batch) -> AcceptedBatch {
         let Batch {
             buffer,
+            detached,
             spans,
             reserved,
             ..
         } = batch;
-        let bytes = Bytes::from(buffer);
+        let bytes = FrameBytes::new(buffer, detached);
         let lsn = self.tail.next_lsn();
         let mut accepted = AcceptedBatch {
             lsn,
@@ -283,7 +285,7 @@ impl LogMemoryState {
         };
         for span in spans.iter() {
             match span.kind {
-                FrameOpKind::Set | FrameOpKind::Unset => self.commit_register(span, &bytes),
+                FrameOpKind::Set | FrameOpKind::Unset => self.commit_register(span, &bytes.head),
                 FrameOpKind::Close | FrameOpKind::Declare => {}
                 _ => self.commit_stream(span, lsn, &mut accepted),
             }
@@ -449,7 +451,7 @@ impl LogMemoryState {
         let Batch { buffer, spans, .. } = Batch::declare(id, &stream.durable.name);
         debug_assert!(buffer.len() >= OP_BYTES);
         self.tail.push(TailBatch {
-            bytes: buffer.into(),
+            bytes: FrameBytes::new(buffer, Vec::new()),
             spans,
             reserved: true,
             failed: false,

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::LogMemoryState;
 use super::tail::{TailBatch, TailSlice, truncate_runs_from};
+use crate::format::detached::FrameBytes;
 use crate::format::frame::{FrameOp, FrameOpKind};
 use crate::format::relocation::RecordLocation;
 use crate::format::span::{FrameOpSpan, FrameOpSpans};
@@ -38,7 +39,7 @@ pub(crate) struct DequeuedBatch {
     /// Size of the batch's frame.
     pub(crate) bytes: usize,
     /// The frame, or `None` if it was copied into the group's buffer.
-    pub(crate) frame: Option<Bytes>,
+    pub(crate) frame: Option<FrameBytes>,
 }
 
 /// Returns whether publishing a span requires its batch's bytes.
@@ -74,14 +75,16 @@ impl LogMemoryState {
                 let bytes = batch.bytes.len();
                 let total_bytes = buffer.len() + bytes;
                 let copied = buffer.len() - initial_len;
-                let copy_inline = limits.copy_inline && bytes <= INLINE_COPY_BYTES_MAX;
+                let copy_inline = limits.copy_inline
+                    && bytes <= INLINE_COPY_BYTES_MAX
+                    && batch.bytes.detached().is_empty();
                 let is_full = total_bytes > limits.segment_space
                     || (!buffer.is_empty() && total_bytes > limits.bytes_max);
                 if is_full || copied > COPY_BYTES_PER_LOCK || (copied > 0 && !copy_inline) {
                     break;
                 }
                 if copy_inline {
-                    buffer.extend_from_slice(&batch.bytes);
+                    buffer.extend_from_slice(&batch.bytes.head);
                 }
                 group.push(DequeuedBatch {
                     lsn,
@@ -123,7 +126,7 @@ impl LogMemoryState {
         for (entry, location) in group.iter().zip(locations) {
             let batch = self.tail.batch(entry.lsn);
             let bytes = batch.filter(|_| entry.spans.iter().any(needs_bytes));
-            let bytes = bytes.map_or_else(Bytes::new, |batch| batch.bytes.clone());
+            let bytes = bytes.map_or_else(FrameBytes::default, |batch| batch.bytes.clone());
             self.index.begin_frame(location);
             for span in entry.spans.iter() {
                 self.publish_span(span, &bytes, location, &mut published.signals);
@@ -155,10 +158,12 @@ impl LogMemoryState {
     fn publish_span(
         &mut self,
         span: &FrameOpSpan,
-        bytes: &Bytes,
+        frame: &FrameBytes,
         location: &FrameLocation,
         signals: &mut Vec<LogWakeSignal>,
     ) {
+        let bytes = &frame.head;
+        let ops = frame.ops(span.start as usize, span.end as usize);
         if matches!(span.kind, FrameOpKind::Set | FrameOpKind::Unset) {
             self.publish_register(span, bytes);
             return;
@@ -177,11 +182,11 @@ impl LogMemoryState {
                 let span_bytes = u64::from(span.end - span.start);
                 durable.append(span.records(), span_bytes, segment);
                 self.counts.records += u64::from(span.count);
-                self.index.add_span(span, bytes, location);
+                self.index.add_span(span, ops, location);
             }
             FrameOpKind::Move => {
                 durable.relocate(span.records(), RecordLocation::Segment(segment));
-                self.index.add_span(span, bytes, location);
+                self.index.add_span(span, ops, location);
             }
             FrameOpKind::Lose => {
                 let op = FrameOp::decode(bytes, span.start as usize);
@@ -259,7 +264,7 @@ impl LogMemoryState {
             let dependency = batch
                 .spans
                 .iter()
-                .map(|span| SpanDependency::from_span(span, &batch.bytes));
+                .map(|span| SpanDependency::from_span(span, &batch.bytes.head));
             let depends_on_failed = |dependency: SpanDependency| match dependency {
                 SpanDependency::Stream(id) => {
                     streams.contains(&id)

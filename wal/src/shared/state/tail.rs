@@ -6,7 +6,8 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use crate::Seq;
-use crate::format::frame::{FrameOpKind, ops};
+use crate::format::detached::FrameBytes;
+use crate::format::frame::FrameOpKind;
 use crate::format::span::{FrameOpSpan, FrameOpSpans};
 
 /// Approximate memory overhead per batch.
@@ -15,7 +16,7 @@ const BATCH_OVERHEAD_BYTES: usize = 160;
 /// An appended batch.
 #[derive(Clone, Debug)]
 pub(crate) struct TailBatch {
-    pub(crate) bytes: Bytes,
+    pub(crate) bytes: FrameBytes,
     pub(crate) spans: FrameOpSpans,
     pub(crate) reserved: bool,
     /// Whether the batch failed, so that it is neither written nor read.
@@ -38,7 +39,7 @@ pub(super) type TailRuns = VecDeque<TailRun>;
 /// Records to extract from a batch outside the lock.
 #[derive(Clone, Debug)]
 pub(crate) struct TailSlice {
-    bytes: Bytes,
+    bytes: FrameBytes,
     start: u32,
     end: u32,
     first: Seq,
@@ -47,20 +48,13 @@ pub(crate) struct TailSlice {
 }
 
 impl TailSlice {
-    /// Returns the sequence numbers and payloads from `from` to `until`, as zero-copy slices of the
-    /// batch.
+    /// Returns the sequence numbers and payloads from `from` to `until`.
     pub(crate) fn records(&self) -> impl Iterator<Item = (Seq, Bytes)> {
-        let appends = ops(&self.bytes, self.start as usize, self.end as usize);
+        let appends = self.bytes.ops(self.start as usize, self.end as usize);
         let numbered = appends.zip(self.first.0..self.until.0);
         numbered
             .skip((self.from.0 - self.first.0) as usize)
-            .map(|(op, seq)| {
-                let offset = op.payload_offset();
-                (
-                    Seq(seq),
-                    self.bytes.slice(offset..offset + op.payload_bytes),
-                )
-            })
+            .map(|(op, seq)| (Seq(seq), self.bytes.payload(op)))
     }
 }
 
@@ -102,7 +96,7 @@ impl LogTail {
         let batch = &mut self.batches[index];
         self.pending_bytes -= batch.bytes.len();
         *batch = TailBatch {
-            bytes: Bytes::new(),
+            bytes: FrameBytes::default(),
             spans: FrameOpSpans::None,
             reserved: false,
             failed: true,
@@ -116,7 +110,7 @@ impl LogTail {
         };
         self.pending_bytes -= batch.bytes.len();
         if !is_new {
-            batch.bytes = Bytes::new();
+            batch.bytes = FrameBytes::default();
         }
         self.retained_bytes += batch.bytes.len() + BATCH_OVERHEAD_BYTES;
     }
@@ -227,7 +221,7 @@ mod tests {
         let mut tail = LogTail::default();
         for _ in 0..3 {
             tail.push(TailBatch {
-                bytes: Bytes::from_static(b"bytes"),
+                bytes: FrameBytes::new(b"bytes".to_vec(), Vec::new()),
                 spans: FrameOpSpans::None,
                 reserved: false,
                 failed: false,
