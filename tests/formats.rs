@@ -78,7 +78,7 @@ async fn posted_rows_are_written_as_json_and_backlog_keeps_its_decode_settings()
     let workflow = start(json!({"format": "json", "list": "orders"})).await;
     post(&workflow, br#"{"orders": [{"id": 5,  "total": 1.10}]}"#).await;
     fs::remove_file(directory.path().join("later")).unwrap();
-    fs::create_dir(directory.path().join("later")).unwrap();
+    fs::create_dir_all(directory.path().join("later")).unwrap();
     wait_for_async("all are written", async || lines(&file).len() == 4).await;
     assert_eq!(
         lines(&file),

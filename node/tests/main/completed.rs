@@ -95,7 +95,7 @@ fn restart_during_a_replay_does_not_open_the_source() {
         // A directory in place of the sink's file keeps the replay pending.
         let output = directory.path().join("out.ndjson");
         fs::remove_file(&output).unwrap();
-        fs::create_dir(&output).unwrap();
+        fs::create_dir_all(&output).unwrap();
         fs::write(&input, "n\n1\n2,x\n3\n").unwrap();
         let corrected = json!({"message": {"payload": r#"{"n":"2"}"#}});
         change_dead_letters(&platform, &format!("{node}/0/replay"), &corrected);
