@@ -60,8 +60,8 @@ pub(crate) struct RunStart {
     pub(crate) is_resumed: bool,
     /// Whether changes are acknowledged to the source while only this node has them.
     pub(crate) may_strand_changes: bool,
-    /// Whether a next owner continues the same buffer.
-    pub(crate) is_replicated: bool,
+    /// Whether the run after a crash may have another buffer.
+    pub(crate) may_leave_buffer: bool,
 }
 
 /// The tables of one run of a workflow.

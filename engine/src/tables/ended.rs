@@ -24,7 +24,7 @@ impl EndedTables {
         let run = RunStart {
             is_resumed: true,
             may_strand_changes: stored.may_strand_changes,
-            is_replicated: false,
+            may_leave_buffer: false,
         };
 
         let mut state = TrackerState::new(&plan.id, &stored.stream);

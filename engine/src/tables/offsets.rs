@@ -6,6 +6,7 @@ use hermod_sdk::CommittedOffset;
 use super::{
     SaveUrgency, TableTracker,
     losses::{TargetCommits, now_ms},
+    state::TrackerState,
     stored::ConfirmedOffset,
 };
 use crate::primitives::clock;
@@ -38,13 +39,13 @@ impl TableTracker {
         if let Some(commits) = losses.and_then(|losses| losses.commits.as_mut())
             && std::mem::replace(&mut commits.own, own) != own
         {
-            // A replicated buffer keeps the offset itself, and is left only after a stop.
-            if state.is_replicated {
-                state.has_newer_offsets = true;
-            } else {
-                state.touch(SaveUrgency::Now);
-            }
+            state.note_newer_commits();
         }
+    }
+
+    /// Returns whether a next owner should be told of commits, once for each time that they have changed.
+    pub(crate) fn take_newer_commits(&self) -> bool {
+        std::mem::take(&mut self.state.lock().has_newer_commits)
     }
 
     /// Compares a target's commits with the known ones. Returns whether it has lost messages of a former
@@ -79,7 +80,7 @@ impl TableTracker {
             loss.obstacle = Some(HealingObstacle::NotRetained);
             state.mark_loss(sink, loss);
         } else if is_changed {
-            state.touch(SaveUrgency::Now);
+            state.note_newer_commits();
         }
         has_lost
     }
@@ -121,6 +122,18 @@ impl TableTracker {
             .is_some()
         {
             state.mark_unknown_loss(sink);
+        }
+    }
+}
+
+impl TrackerState {
+    /// No sink waits for the save. Unless a crash can change the buffer, it is left to the end of the run.
+    fn note_newer_commits(&mut self) {
+        if self.may_leave_buffer {
+            self.has_newer_commits = true;
+            self.touch(SaveUrgency::Eventually);
+        } else {
+            self.has_newer_offsets = true;
         }
     }
 }

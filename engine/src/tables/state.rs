@@ -52,7 +52,8 @@ pub(super) struct TrackerState {
     pub(super) definition: CopyDefinition,
     pub(super) unwritten_sinks: BTreeSet<String>,
     pub(super) may_strand_changes: bool,
-    pub(super) is_replicated: bool,
+    pub(super) may_leave_buffer: bool,
+    pub(super) has_newer_commits: bool,
     /// Whether the previous run had another buffer.
     has_moved: bool,
     /// Whether the source has reached its end, so that no further listing follows.

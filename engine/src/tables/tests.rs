@@ -202,7 +202,7 @@ fn i9_stored_status_is_bounded_and_keeps_every_divergence() {
 const RESUMED: RunStart = RunStart {
     is_resumed: true,
     may_strand_changes: false,
-    is_replicated: false,
+    may_leave_buffer: false,
 };
 
 /// Returns a definition in which the source `db` reaches every sink, and all but `log` keep copies.

@@ -58,8 +58,9 @@ pub(super) fn open(
         store.tracker.set_tables_max(tables_max);
     }
     let is_replicated = plan.options.buffer_location.is_replicated();
+    let is_ring = takeover.buffer.ring().is_some();
     let run = RunStart {
-        is_replicated,
+        may_leave_buffer: is_ring || (takeover.replica.is_some() && !is_replicated),
         is_resumed: takeover.position.is_some(),
         may_strand_changes: plan.acknowledge == AcknowledgmentLevel::Durable && !is_replicated,
     };
@@ -100,7 +101,7 @@ async fn update(shared: &PipelineShared) -> Result<(), StopReason> {
             }
         }
         advance(shared);
-        let is_due = Instant::now() >= save_at;
+        let is_due = tables.tracker.take_newer_commits() || Instant::now() >= save_at;
         if is_due && tables.tracker.has_unsaved(SaveUrgency::Eventually) {
             tables.save(SaveUrgency::Eventually).await?;
             save_at = Instant::now() + SAVE_INTERVAL;

@@ -66,7 +66,7 @@ impl TrackerState {
             self.touch(SaveUrgency::Now);
         }
         self.may_strand_changes = run.may_strand_changes;
-        self.is_replicated = run.is_replicated;
+        self.may_leave_buffer = run.may_leave_buffer;
     }
 
     /// Records which sources list a table. The copies of a new table, or of one that an earlier

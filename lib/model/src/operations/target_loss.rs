@@ -118,7 +118,7 @@ impl fmt::Display for TargetLoss {
             (TargetLossState::Accepted, _) => ", which a user has accepted",
             (_, None | Some(HealingObstacle::Disabled)) => ", and this sink does not heal it",
             (_, Some(HealingObstacle::NoOffset)) => ", along with the offset that says which",
-            (_, Some(HealingObstacle::NotRetained)) => ", and `keep` has not retained all of that",
+            (_, Some(HealingObstacle::NotRetained)) => ", and the buffer no longer has all of that",
             (_, Some(HealingObstacle::NoSteps)) => ", and the steps that they had are gone",
             (_, Some(HealingObstacle::OtherOutput)) => ", and their steps give another result now",
         })

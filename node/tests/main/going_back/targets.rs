@@ -1,6 +1,6 @@
 //! A target is restored under an open connection, as behind a pooler. Its table has no key, so duplicates show.
 
-use std::process::Command;
+use std::{fs, process::Command, thread::sleep, time::Duration};
 
 use hermod_testkit::{DatabaseServer as _, MariaDbTestServer, PostgresTestServer};
 use serde_json::{Value, json};
@@ -11,7 +11,7 @@ use crate::{
         alert_rules::{AlertState, TARGET_ALERTS, wait_for_alerts},
         create_token, post,
     },
-    process::{text, wait_for},
+    process::{NodeProcess, text, wait_for},
 };
 
 type Sql<'a> = &'a dyn Fn(&str) -> Result<String, String>;
@@ -250,6 +250,40 @@ fn i17_rename_is_no_loss_and_a_later_one_is_healed() {
             target.expect("1 2 3 4 5");
         },
     );
+}
+
+#[test]
+fn i17_loss_of_a_ring_buffers_messages_is_noticed_after_a_crash() {
+    let database = PostgresTestServer::shared().database();
+    database.sql("CREATE TABLE events (n int)");
+    let config = json!({"connection_string": database.url(), "table": "events", "mapping": "auto"});
+    let mut bundle = bundle(&("webhook", json!({"path": "in"})), &("postgres", config));
+    let workflow = bundle["workflow"].as_object_mut().unwrap();
+    workflow.remove("keep");
+    workflow.insert("buffer".into(), json!({"type": "ring"}));
+    workflow.insert("acknowledge".into(), "delivered".into());
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("copy.json"), bundle.to_string()).unwrap();
+    let start = || {
+        let node = NodeProcess::run(directory.path(), "copy.json");
+        node.wait_for_log("workflow running");
+        node
+    };
+
+    let mut node = start();
+    assert_eq!(post(node.address, "in", br#"{"n":1}"#), 200);
+    database.sql(BACK_UP);
+    assert_eq!(post(node.address, "in", br#"{"n":2}"#), 200);
+    // Commits are saved once a second, and nothing shows when.
+    sleep(Duration::from_secs(4));
+    node.kill();
+    database.sql(RESTORE);
+
+    let node = start();
+    assert_eq!(post(node.address, "in", br#"{"n":3}"#), 200);
+    wait_for("the loss", || {
+        node.stderr().contains("the target has lost messages")
+    });
 }
 
 #[test]
