@@ -17,7 +17,8 @@ pub(super) struct Eviction(Mutex<EvictionState>);
 struct EvictionState {
     offered: Option<RangeInclusive<u64>>,
     requested: Option<RangeInclusive<u64>>,
-    evicted: VecDeque<u64>,
+    /// Messages with the steps at which they were given up.
+    evicted: VecDeque<(u64, usize)>,
 }
 
 impl Eviction {
@@ -54,19 +55,24 @@ impl Eviction {
             .is_some_and(|seqs| seqs.contains(&seq))
     }
 
-    /// Returns whether a request for a message has been completed.
-    pub(super) fn has_evicted(&self, seq: u64) -> bool {
-        self.0.lock().evicted.contains(&seq)
+    pub(super) fn has_evicted(&self, seq: u64, step: usize) -> bool {
+        self.0.lock().evicted.contains(&(seq, step))
+    }
+
+    /// Like [`Self::complete`], and remembers the step that the message has waited at.
+    pub(super) fn complete_at(&self, seq: u64, step: usize, error: &str) -> String {
+        let mut state = self.0.lock();
+        state.evicted.truncate(EVICTED_MAX - 1);
+        state.evicted.push_front((seq, step));
+        drop(state);
+        self.complete(error)
     }
 
     /// Ends the request, and returns the dead letter's reason.
     pub(super) fn complete(&self, error: &str) -> String {
         let mut state = self.0.lock();
         state.offered = None;
-        if let Some(seqs) = state.requested.take() {
-            state.evicted.truncate(EVICTED_MAX - 1);
-            state.evicted.push_front(*seqs.start());
-        }
+        state.requested = None;
         Self::reason(error)
     }
 

@@ -233,10 +233,7 @@ impl<'a> ParkedEvaluator<'a> {
             );
         }
 
-        // Other steps would run twice, and may not give the same result again.
-        let mut reproducible = wanted.clone();
-        reproducible.retain(|record| delivery.is_reproducible(record.seq));
-        let mut evaluated = self.rehearse(&reproducible).await?;
+        let mut evaluated = self.rehearse(&wanted).await?;
         let changed: Vec<BufferEntry> = wanted
             .iter()
             .filter(|record| {

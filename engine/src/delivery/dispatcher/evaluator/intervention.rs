@@ -84,7 +84,7 @@ impl GraphEvaluator {
         let mut released = self.skipping(seq, waiting);
         push_stand_in(entry, released, output);
 
-        if let Some(reason) = self.take_eviction(seq, enabled_sinks) {
+        if let Some(reason) = self.take_eviction(seq, step, enabled_sinks) {
             let input = GraphInput {
                 message: entry.message.clone(),
                 is_raw,
@@ -110,15 +110,16 @@ impl GraphEvaluator {
     }
 
     /// Returns the dead letter's reason, if an operator has given up on a message.
-    fn take_eviction(&self, seq: u64, sinks: SinkSet) -> Option<String> {
+    fn take_eviction(&self, seq: u64, step: usize, sinks: SinkSet) -> Option<String> {
         const ERROR: &str = "its lookup had no result yet";
         self.evictable_flows(sinks).find_map(|flow| {
             let eviction = &flow.step_eviction;
             if eviction.is_requested(seq) {
-                return Some(eviction.complete(ERROR));
+                return Some(eviction.complete_at(seq, step, ERROR));
             }
             // The steps run several times on a parked message, and one request is for all of those.
-            (!self.cx.is_in_turn && eviction.has_evicted(seq)).then(|| Eviction::reason(ERROR))
+            (!self.cx.is_in_turn && eviction.has_evicted(seq, step))
+                .then(|| Eviction::reason(ERROR))
         })
     }
 

@@ -68,8 +68,12 @@ impl GraphEvaluator {
 
             loop {
                 let waiting = sinks;
-                for (step, _) in &needed {
-                    sinks = sinks.without(self.intervene(&entry, version, *step, sinks, output));
+                // An eviction applies to the first step, which must not be one that has its result.
+                let awaited = self.fetches.awaited_step(&needed);
+                let steps = needed.iter().map(|(step, _)| *step);
+                let others = steps.filter(|step| Some(*step) != awaited);
+                for step in awaited.into_iter().chain(others) {
+                    sinks = sinks.without(self.intervene(&entry, version, step, sinks, output));
                 }
                 if sinks != waiting {
                     break;

@@ -74,7 +74,9 @@ impl KeyMoves {
             let outputs = rehearse_buffered(delivery.steps.as_if(version), delivery, &seqs);
             // In doubt, all wait. The read also fails if they have stopped waiting, and are delivered.
             let Ok(Ok(outputs)) = timeout(REHEARSAL_TIMEOUT, outputs).await else {
-                return seqs.into_iter().collect();
+                // Later versions concern only a subset of these.
+                disputed.extend(seqs);
+                break;
             };
             for (seq, outputs) in outputs {
                 let mut old_keys = outputs
