@@ -33,7 +33,7 @@ pub enum ClusterReleaseError {
     /// Removing it would lose data (I3).
     #[error(
         "the cluster buffer still holds {messages} undelivered messages and {dead_letters} open \
-         dead letters of this workflow; run it with `buffer: {{type: cluster}}` until the messages \
+         dead letters of this workflow. Run it with `buffer: {{type: cluster}}` until the messages \
          are delivered, and replay or discard the dead letters"
     )]
     NotEmpty {
@@ -44,8 +44,8 @@ pub enum ClusterReleaseError {
     },
     /// A stateful step may hold messages, and its state cannot leave the cluster buffer (I3).
     #[error(
-        "step `{step}` has state in the cluster buffer, which may include acknowledged messages; \
-         run the workflow with `buffer: {{type: cluster}}`, and remove the step before you change \
+        "step `{step}` has state in the cluster buffer, which may include acknowledged messages. \
+         Run the workflow with `buffer: {{type: cluster}}`, and remove the step before you change \
          the buffer"
     )]
     OperatorState {

@@ -100,7 +100,7 @@ pub(crate) async fn move_in(
     if let Err(error) = imported {
         let node = peers::node_name(context, lease.node).await;
         return Err(failed(format!(
-            "cannot move its backlog from node `{node}` to the cluster buffer: {error}; it starts \
+            "cannot move its backlog from node `{node}` to the cluster buffer: {error}. It starts \
              once that succeeds. To cancel the move, run `hermod workflow migrate {workflow} \
              --buffer file`. If that node is gone for good, remove it from the cluster"
         )));

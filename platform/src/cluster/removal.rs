@@ -203,7 +203,7 @@ async fn wait_for_groups(context: &PlatformContext, node: &str) -> Result<(), Pl
         if Instant::now() >= deadline {
             let message = format!(
                 "removing node `{node}` now could lose messages, because buffer group {} has yet to \
-                 copy them to the remaining nodes; try again when `hermod cluster status` shows that \
+                 copy them to the remaining nodes. Try again when `hermod cluster status` shows that \
                  the group is healthy",
                 group.group
             );

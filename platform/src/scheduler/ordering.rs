@@ -114,7 +114,7 @@ fn orphaned_backlog_warning(sink: &str) -> DocumentDiagnostic {
         pointer: "/workflow/buffer".to_owned(),
         message: format!(
             "sink `{sink}` can end up with older values: if a node crashes, the backlog in its \
-             file buffer is delivered out of order, after newer messages with the same keys; use \
+             file buffer is delivered out of order, after newer messages with the same keys. Use \
              `buffer: {{type: cluster}}`, or `buffer: {{type: file, failover: wait}}`"
         ),
         warning: true,
@@ -127,7 +127,7 @@ fn late_write_warning(sink: &str, index: usize) -> DocumentDiagnostic {
         message: format!(
             "sink `{sink}` can end up with older values: it neither fences former owners nor \
              versions its writes, so a write that is in flight during a failover can arrive out \
-             of order; use a transactional sink, or Elasticsearch with `versions: true`"
+             of order. Use a transactional sink, or Elasticsearch with `versions: true`"
         ),
         warning: true,
     }

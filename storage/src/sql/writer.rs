@@ -360,7 +360,7 @@ async fn begin(
         return Err(SqlBatchError::DataLoss(format!(
             "the database is at revision {revision}, but this node has already seen revision \
              {seen}: it was restored from a backup, or failed over to a server that lacks the \
-             latest changes; restart the nodes to continue with its current data"
+             latest changes. Restart the nodes to continue with its current data"
         )));
     }
     let (mut changes, mut objects) = (Vec::new(), Vec::new());

@@ -108,8 +108,8 @@ pub(crate) async fn evict_hung_owner(catalog: &mut PgCatalog, slot: &str) {
 /// Describes a slot that another session holds.
 pub(crate) fn in_use_message(slot: &str, pid: u32) -> String {
     format!(
-        "the slot `{slot}` is in use by PID {pid}; each workflow needs its own slot: if that \
-         session belongs to another workflow or client, change or remove `slot_name`; if it \
+        "the slot `{slot}` is in use by PID {pid}, and each workflow needs its own slot. If that \
+         session belongs to another workflow or client, change or remove `slot_name`. If it \
          belongs to a hung former owner of this workflow, keep the slot and run \
          `SELECT pg_terminate_backend({pid})`"
     )

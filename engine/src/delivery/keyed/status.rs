@@ -211,7 +211,8 @@ impl KeyedStatus {
         };
         let cause = match (queues.blockage(), parking.refusal()) {
             (Some(QueueBlockage::Order), _) => {
-                " (a barrier or a new definition of the key follows it)".to_owned()
+                " (a later message must wait for all earlier ones, or the key was edited)"
+                    .to_owned()
             }
             (_, Some(refusal)) => format!(" ({refusal})"),
             _ if parking.keys() > 0 => format!(

@@ -61,8 +61,8 @@ impl Engine {
         Err(StartError::Corrupt {
             name: previous.stream.clone(),
             reason: format!(
-                "is in the workflow's previous remote buffer, on sink `{sink}`, which {contents}; \
-                 restore the previous `buffer` and that sink's address until the messages are \
+                "is in the workflow's previous remote buffer, on sink `{sink}`, which {contents}. \
+                 Restore the previous `buffer` and that sink's address until the messages are \
                  delivered and the dead letters are replayed or discarded, or {abandon} to \
                  abandon them"
             ),

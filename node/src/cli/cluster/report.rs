@@ -174,7 +174,7 @@ fn print_warnings(status: &ClusterStatus, stalled: &BTreeMap<String, String>) {
     let unreplicated = &status.unreplicated_workflows;
     if !unreplicated.is_empty() {
         output::line(format!(
-            "warning: the acknowledged messages of {} are on only one disk; replicating them takes \
+            "warning: the acknowledged messages of {} are on only one disk. Replicating them takes \
              the cluster buffer (`hermod workflow migrate ID --buffer cluster`) and more than one \
              voter that runs workflows",
             hermod_platform::buffer_records::name_workflows(unreplicated)

@@ -78,7 +78,7 @@ fn failure(store: &Path, error: RaftRepairError) -> CommandError {
             let hint = format!(
                 "rejoin the cluster, which has the missing data: run \
                  `hermod cluster remove NAME` with this node's name on another member, run \
-                 `mv {} {}` here, and start this node with `--join ADDRESS`; if the other \
+                 `mv {} {}` here, and start this node with `--join ADDRESS`. If the other \
                  members are permanently lost or never existed, rerun with `--alone`",
                 shell::quote(store),
                 shell::quote(&quarantine_path)

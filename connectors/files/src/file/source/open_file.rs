@@ -611,8 +611,8 @@ impl OpenSourceFile {
         tracing::warn!(
             file = %self.path.display(),
             line,
-            "found text that is not valid UTF-8; it and any similar text are passed through \
-             unchanged (in CSV as `NAME_base64`); if the file uses another encoding, set `encoding`"
+            "found text that is not valid UTF-8. It and any similar text are passed through \
+             unchanged (in CSV as `NAME_base64`). If the file uses another encoding, set `encoding`"
         );
         Ok(())
     }

@@ -290,8 +290,8 @@ fn warn_of_invalid_utf8(entry: &ListedObject, line: usize) {
     tracing::warn!(
         object = %entry.key,
         line,
-        "a value is not valid UTF-8; such values are passed through unchanged, in CSV as \
-         `NAME_base64`; if the object uses another encoding, set `encoding`"
+        "a value is not valid UTF-8. Such values are passed through unchanged, in CSV as \
+         `NAME_base64`. If the object uses another encoding, set `encoding`"
     );
 }
 

@@ -92,7 +92,7 @@ pub(super) fn privilege_error(tables: &[SqlTableName], user: &str) -> ConnectorE
 pub(super) fn privilege_remedy(user: &str) -> String {
     format!(
         "GRANT SET ON PARAMETER session_replication_role TO {user} (before PostgreSQL 15, connect as \
-         a superuser); or create the triggers and foreign keys after the cutover; or set \
+         a superuser). Otherwise create the triggers and foreign keys after the cutover, or set \
          `apply_as: client` to let them act"
     )
 }

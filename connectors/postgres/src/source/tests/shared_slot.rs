@@ -25,7 +25,7 @@ async fn hold_slot(fixture: &mut CdcFixture<'_>) -> (PostgresCdcSource, Position
 
 fn assert_names_holder(message: &str, fixture: &CdcFixture<'_>) {
     let (name, pid) = (&fixture.name, active_pid(fixture));
-    let expected = format!("`{name}` is in use by PID {pid}; each workflow needs its own slot");
+    let expected = format!("`{name}` is in use by PID {pid}, and each workflow needs its own slot");
     assert!(message.contains(&expected), "{message}");
 }
 

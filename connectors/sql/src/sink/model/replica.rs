@@ -66,8 +66,8 @@ pub fn skipped_triggers_warning(table: &SqlTableName, triggers: &[String]) -> Op
     (!triggers.is_empty()).then(|| {
         format!(
             "rows copied into `{table}` do not fire its trigger or rule `{}`, because `apply_as` is \
-             `replica`, the default; if they should, run `ALTER TABLE … ENABLE ALWAYS TRIGGER …` \
-             or set `apply_as: client`; if not, set `warn_skipped_triggers: false`",
+             `replica`, the default. If they should, run `ALTER TABLE … ENABLE ALWAYS TRIGGER …` \
+             or set `apply_as: client`. If not, set `warn_skipped_triggers: false`",
             triggers.join("`, `")
         )
     })

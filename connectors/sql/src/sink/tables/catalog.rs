@@ -289,7 +289,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         if let Some(taken) = &choice.instead_of {
             let warning = format!(
                 "table `{taken}` belongs to another source table, so the rows of `{}` are written \
-                 to `{}`; use `{{database}}` or `{{schema}}` in `table` to choose the names, or set \
+                 to `{}`. Use `{{database}}` or `{{schema}}` in `table` to choose the names, or set \
                  `merge_tables` to combine the tables",
                 source.qualified_table(),
                 choice.name
@@ -389,7 +389,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             if let Some(child) = self.nested_copy(&known, message).await? {
                 let detail = format!(
                     "table `{name}` was not truncated, because that would also empty {child}, the \
-                     copy of another table; detach it in the target and request a snapshot or, if \
+                     copy of another table. Detach it in the target and request a snapshot or, if \
                      it is attached at the source too, run `hermod verify --repair`"
                 );
                 self.notices.diverged(message, detail);
@@ -403,7 +403,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         } else {
             return Err(TableResolveError::Message(format!(
                 "`{}` was truncated at the source, but table `{name}` may also hold rows from other \
-                 tables; delete the affected rows manually, or use `{{schema}}` and `{{table}}` in \
+                 tables. Delete the affected rows manually, or use `{{schema}}` and `{{table}}` in \
                  the sink's `table` to give each source table its own target",
                 message.table
             )));

@@ -113,7 +113,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         if has_joined && self.separates_tables() {
             let detail = format!(
                 "table `{}` gets rows from several sources with a table of this name, which \
-                 overwrite each other if their keys are equal; give each source a sink with its own \
+                 overwrite each other if their keys are equal. Give each source a sink with its own \
                  `table`, or set `merge_tables` if this is intended",
                 known.name
             );
@@ -156,7 +156,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         if self.is_shared(known, source) {
             let warning = format!(
                 "table `{}` holds rows of several source tables, which overwrite each other if \
-                 their keys are equal; use `{{database}}` or `{{schema}}` in `table`, or set \
+                 their keys are equal. Use `{{database}}` or `{{schema}}` in `table`, or set \
                  `merge_tables` if this is intended",
                 known.name
             );
