@@ -75,11 +75,33 @@ function packed(): Plugin {
   };
 }
 
+/**
+ * Lets the bundler drop React Flow's unused components, 10 kB with gzip. They share one file with the rest, and
+ * wrapping or naming a component counts as a side effect.
+ */
+function shakeReactFlow(): Plugin {
+  return {
+    name: "shake-react-flow",
+    apply: "build",
+    transform: {
+      filter: { id: /@xyflow\/react\/dist\/index\.js$/ },
+      handler(code) {
+        const wrappers = code.match(/(?<=\b(memo|forwardRef) as )\w+/g);
+        if (!wrappers) this.error("React Flow no longer imports `memo` or `forwardRef` under another name");
+        const calls = new RegExp(`(?<![\\w$.])(${wrappers.join("|")})\\(`, "g");
+        return code.replace(calls, "/* @__PURE__ */ $&").replace(/[\w$]+\.displayName=`\w+`/g, "0");
+      },
+    },
+  };
+}
+
 /** The step types without their schemas, which the editor loads only with its forms. */
 const stepSummaries = described.nodes.map(({ type, title, summary }) => ({ type, title, summary }));
 
 export default defineConfig({
-  plugins: [react(), packed()],
+  plugins: [react(), shakeReactFlow(), packed()],
+  // React Flow imports a shim for React 18, which React 19 has built in.
+  resolve: { alias: { "react-compiler-runtime": "react/compiler-runtime" } },
   define: {
     STEP_SUMMARIES: JSON.stringify(stepSummaries),
     VRL_FUNCTIONS: JSON.stringify(described.functions),

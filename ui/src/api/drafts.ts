@@ -1,7 +1,7 @@
 import { queryOptions } from "@tanstack/react-query";
 import { isObject, member, parseExact, printExact, type JsonObject } from "../format/exact";
 import { api, rawBody, data, csrfHeader, versioned, type Schemas } from "./client";
-import { NO_ORDERS, orderParameters, type BacklogOrders } from "./previews";
+import { NO_ORDERS, orderParameters } from "./previews";
 import { asProblem } from "./problem";
 import { parseWorkflow } from "./workflows";
 
@@ -92,7 +92,7 @@ export async function publishDraft(
   base: number | undefined,
   document: JsonObject,
   message: string,
-  orders: BacklogOrders = NO_ORDERS,
+  orders = NO_ORDERS,
 ) {
   const request = api.POST("/api/workflows/{id}/draft/publish", {
     params: {

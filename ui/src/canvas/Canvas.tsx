@@ -3,7 +3,13 @@ import "./canvas.css";
 
 import { useComputedColorScheme } from "@mantine/core";
 import { useUncontrolled } from "@mantine/hooks";
-import { ReactFlow, ReactFlowProvider, useConnection, useStore } from "@xyflow/react";
+import {
+  ReactFlow,
+  ReactFlowProvider,
+  useConnection,
+  useOptionsStore,
+  useViewportStore,
+} from "@xyflow/react";
 import { useMemo, useRef, useState, type ReactNode, type Ref } from "react";
 import type { Graph } from "../editor/graph";
 import { NODE_HEIGHT, withPositions } from "../editor/layout";
@@ -88,7 +94,7 @@ function CanvasContent(props: CanvasProps) {
   const root = useRef<HTMLDivElement>(null);
   const scheme = useComputedColorScheme("light");
   const isConnecting = useConnection((connection) => connection.inProgress);
-  const zoomLevel = useStore((store) => zoomLevelOf(store.transform[2]));
+  const zoomLevel = useViewportStore((store) => zoomLevelOf(store.transform[2]));
   const { dragPositions, onNodesChange, onEdgesChange } = useChanges(selection, select, edit?.onMove);
   const [isFinding, setFinding] = useState(false);
   const onFind = () => setFinding(true);
@@ -104,11 +110,11 @@ function CanvasContent(props: CanvasProps) {
     nodeHighlight,
     edgeHighlight,
   });
-  const panning = useStore((store) => store.paneDragging);
+  const panning = useViewportStore((store) => store.paneDragging);
   // While an edge is being drawn, each node shows whether it is a valid target.
   const sketched = isLarge(nodes) && zoomLevel === "dots" && !isConnecting && !edit?.pending;
   const { shown, onPointer } = useVisibleElements({ nodes, edges }, sketched);
-  const domNode = useStore((store) => store.domNode);
+  const domNode = useOptionsStore((store) => store.domNode);
   const context = useMemo(
     // `EdgeLabelRenderer` does the same, but repeats the lookup for every edge on every move.
     () => ({
@@ -141,7 +147,7 @@ function CanvasContent(props: CanvasProps) {
           nodeTypes={NODE_TYPES}
           edgeTypes={EDGE_TYPES}
           connectionLineComponent={ConnectionLine}
-          colorMode={scheme}
+          forceColorMode={scheme}
           fitView
           // With a selection, zoom in enough to read it. Otherwise fit the whole graph.
           fitViewOptions={selection.nodes.size + selection.edges.size > 0 ? FIT_READABLE : FIT_ALL}
@@ -151,6 +157,7 @@ function CanvasContent(props: CanvasProps) {
           nodesConnectable={edit !== undefined}
           nodesFocusable={false}
           edgesFocusable={false}
+          elevateEdgesOnSelect={false}
           connectOnClick={false}
           disableKeyboardA11y
           deleteKeyCode={null}

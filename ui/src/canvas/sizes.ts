@@ -17,7 +17,7 @@ export function zoomLevelOf(zoom: number): ZoomLevel {
 }
 
 /** Fits the whole graph, without zooming in past 100%. */
-export const FIT_ALL = { padding: 0.12, maxZoom: 1 } as const;
+export const FIT_ALL = { padding: "5.357%", maxZoom: 1 } as const;
 
 /** Fits the graph, but keeps names readable. */
 export const FIT_READABLE = { ...FIT_ALL, minZoom: 0.5 } as const;

@@ -1,5 +1,5 @@
 import { useCallbackRef } from "@mantine/hooks";
-import type { EdgeChange, NodeChange } from "@xyflow/react";
+import type { EdgeChangeset, NodeChangeset, SelectionChange } from "@xyflow/react";
 import { useEffect, useRef, useState } from "react";
 import type { CanvasPosition } from "../editor/layout";
 import type { FlowNode, FlowEdge } from "./flow";
@@ -10,11 +10,10 @@ const NONE: ReadonlyMap<string, CanvasPosition> = new Map();
 /** Applies additions and removals to a set of IDs. */
 function applySelection(
   before: ReadonlySet<string>,
-  changes: readonly (NodeChange<FlowNode> | EdgeChange<FlowEdge>)[],
+  changes: readonly SelectionChange[],
 ): ReadonlySet<string> {
   const ids = new Set(before);
   for (const change of changes) {
-    if (change.type !== "select") continue;
     if (change.selected) ids.add(change.id);
     else ids.delete(change.id);
   }
@@ -39,23 +38,25 @@ export function useChanges(
   };
   return {
     dragPositions,
-    onNodesChange: useCallbackRef((changes: NodeChange<FlowNode>[]) => {
+    onNodesChange: useCallbackRef((changes: NodeChangeset<FlowNode>) => {
       const moved = new Map<string, CanvasPosition>();
       let ended = false;
-      for (const change of changes) {
-        if (change.type !== "position" || !change.position) continue;
+      for (const change of changes.getByType("position")) {
+        if (!change.position) continue;
         moved.set(change.id, change.position);
         ended ||= change.dragging === false;
       }
       if (moved.size > 0 && ended) onMove?.(moved);
       if (moved.size > 0) setDragPositions(ended ? NONE : moved);
-      if (changes.some((change) => change.type === "select")) {
-        commit({ ...latest.current, nodes: applySelection(latest.current.nodes, changes) });
+      const selections = changes.getByType("select");
+      if (selections.length > 0) {
+        commit({ ...latest.current, nodes: applySelection(latest.current.nodes, selections) });
       }
     }),
-    onEdgesChange: useCallbackRef((changes: EdgeChange<FlowEdge>[]) => {
-      if (changes.some((change) => change.type === "select")) {
-        commit({ ...latest.current, edges: applySelection(latest.current.edges, changes) });
+    onEdgesChange: useCallbackRef((changes: EdgeChangeset<FlowEdge>) => {
+      const selections = changes.getByType("select");
+      if (selections.length > 0) {
+        commit({ ...latest.current, edges: applySelection(latest.current.edges, selections) });
       }
     }),
   };

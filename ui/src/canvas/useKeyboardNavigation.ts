@@ -1,4 +1,4 @@
-import { useReactFlow, useStore, useStoreApi } from "@xyflow/react";
+import { useReactFlow, useReactFlowStoreApi, useViewportStore } from "@xyflow/react";
 import {
   useEffect,
   useImperativeHandle,
@@ -79,7 +79,7 @@ export function useKeyboardNavigation({
     toCanvasPosition: (x, y) => screenToFlowPosition({ x, y }),
   }));
   // A side panel must not hide the element that it describes.
-  const width = useStore((store) => store.width);
+  const width = useViewportStore((store) => store.width);
   useEffect(() => {
     if (selected !== undefined && selection.nodes.size === 1) reveal(selected);
     // eslint-disable-next-line react-hooks/exhaustive-deps -- run only on resize, not while the user pans
@@ -115,12 +115,12 @@ const ADD_BUTTON_MARGIN = 56;
 /** Pans just enough to reveal a node, and returns whether it had to. */
 function useReveal(graph: Graph): (id: string) => boolean {
   const flow = useReactFlow();
-  const store = useStoreApi();
+  const { viewportStore } = useReactFlowStoreApi();
   return (id) => {
     const node = graph.nodes.find((node) => node.id === id);
     const position = node && positionOf(node);
     if (!position) return false;
-    const { width, height } = store.getState();
+    const { width, height } = viewportStore.getState();
     const { x, y, zoom } = flow.getViewport();
     const overflow = (from: number, length: number, available: number) =>
       Math.max(0, MARGIN - from) - Math.max(0, from + length + MARGIN - available);

@@ -1,4 +1,4 @@
-import { useReactFlow, useStore } from "@xyflow/react";
+import { useOptionsStore, useReactFlow, useShallow, useViewportStore } from "@xyflow/react";
 import { useMemo, useState, type PointerEvent } from "react";
 import { shallow } from "zustand/shallow";
 import { visibleElements, isLarge, type Area, type Elements } from "./culling";
@@ -26,11 +26,14 @@ const snapToGrid = (from: { x: number; y: number }, to: { x: number; y: number }
 export function useVisibleElements({ nodes, edges }: Elements, sketched: boolean) {
   const large = isLarge(nodes);
   const { screenToFlowPosition } = useReactFlow();
-  const view = useStore(({ transform: [x, y, zoom], width, height, userSelectionActive }) => {
-    // Box selection only includes mounted nodes.
-    if (!large || (sketched && !userSelectionActive)) return undefined;
-    return snapToGrid({ x: -x / zoom, y: -y / zoom }, { x: (width - x) / zoom, y: (height - y) / zoom });
-  }, shallow);
+  const isBoxSelecting = useOptionsStore((store) => store.userSelectionActive);
+  const view = useViewportStore(
+    useShallow(({ transform: [x, y, zoom], width, height }) => {
+      // Box selection only includes mounted nodes.
+      if (!large || (sketched && !isBoxSelecting)) return undefined;
+      return snapToGrid({ x: -x / zoom, y: -y / zoom }, { x: (width - x) / zoom, y: (height - y) / zoom });
+    }),
+  );
   const [near, setNear] = useState<Area>();
   const area = view ?? near;
   const shown = useMemo(

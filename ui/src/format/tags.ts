@@ -12,7 +12,7 @@ export interface TagChange {
 
 /** The tags of a workflow, source or sink. */
 export function tagsOf(document: object): readonly string[] {
-  const tags: unknown = "tags" in document ? document.tags : undefined;
+  const tags = "tags" in document ? document.tags : undefined;
   return Array.isArray(tags) ? tags.filter((tag) => typeof tag === "string") : [];
 }
 

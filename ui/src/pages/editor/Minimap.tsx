@@ -1,6 +1,5 @@
-import { Panel, useReactFlow, useStore } from "@xyflow/react";
+import { Panel, useReactFlow, useShallow, useViewportStore } from "@xyflow/react";
 import { memo, useMemo, useRef, type PointerEvent } from "react";
-import { shallow } from "zustand/shallow";
 import type { Graph } from "../../editor/graph";
 import { minimapShape } from "../../editor/minimap";
 import { minimapText as text } from "../../text/canvasTools";
@@ -16,9 +15,11 @@ export function Minimap({ graph }: { graph: Graph }) {
   const { box, shapes } = useMemo(() => minimapShape(graph), [graph]);
   const { getZoom, setCenter } = useReactFlow();
   const svg = useRef<SVGSVGElement>(null);
-  const view = useStore(({ transform: [x, y, zoom], width, height }) => {
-    return { x: -x / zoom, y: -y / zoom, width: width / zoom, height: height / zoom };
-  }, shallow);
+  const view = useViewportStore(
+    useShallow(({ transform: [x, y, zoom], width, height }) => {
+      return { x: -x / zoom, y: -y / zoom, width: width / zoom, height: height / zoom };
+    }),
+  );
   const isFullyVisible =
     box.x >= view.x &&
     box.y >= view.y &&
