@@ -2,7 +2,7 @@
 #
 #   docker build -t hermod .
 #   docker run -p 127.0.0.1:8080:8080 -v hermod:/var/lib/hermod --stop-timeout 45 hermod
-FROM docker.io/library/node:20-bookworm-slim AS interface
+FROM docker.io/library/node:26-bookworm-slim AS interface
 WORKDIR /src
 COPY api api
 COPY docs/errors docs/errors
@@ -10,7 +10,7 @@ COPY ui ui
 WORKDIR /src/ui
 RUN npm ci --no-audit --no-fund && npm run build
 
-FROM docker.io/library/rust:1.95-slim-bookworm AS program
+FROM docker.io/library/rust:1.100-slim-bookworm AS program
 WORKDIR /src
 COPY . .
 COPY --from=interface /src/ui/dist ui/dist

@@ -1,4 +1,4 @@
-# `make` lists the targets. Each works on a fresh clone with Rust 1.95; tests need Debian 12.
+# `make` lists the targets. Each works on a fresh clone with Rust 1.100; tests need Debian 12.
 .DEFAULT_GOAL := help
 .PHONY: build-benchmarks build-benchmarked-node build-benchmarked-commands profile record-release help run release deb packaging cluster debug check test test-long test-aws-lc test-databases outside mixed-cluster crash model sql-equivalence lint lint-python lint-workflows licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs docs-images tarball
 
@@ -150,7 +150,7 @@ packaging: debug ## Validates packaging/ with each target system's own tools (De
 
 PYTHON_SOURCES = scripts/checks lib/testkit/src/clickhouse tests/public_api tests/released tests/values lib/workspace-hack node/tests/main/packaging
 lint-python: ## Lints and type-checks the test runner and the generators
-	"$$(scripts/pypi ruff)" check --no-cache $(PYTHON_SOURCES) tests/behavior node/tests/main/queue
+	"$$(scripts/pypi ruff)" check --no-cache --target-version py315 $(PYTHON_SOURCES) tests/behavior node/tests/main/queue
 	"$$(scripts/pypi mypy)" --strict --cache-dir=/dev/null $(PYTHON_SOURCES)
 	"$$(scripts/pypi mypy)" --strict --cache-dir=/dev/null tests/behavior
 
@@ -316,11 +316,11 @@ fuzz-api: debug ## Fuzzes the API with schemathesis for FUZZ_SECONDS (60) per ro
 	@SECONDS_EACH=$(FUZZ_SECONDS) scripts/fuzz-api $(TARGET)/debug/hermod
 
 # Without Node.js, the binary serves a page that says the UI was not built.
-ui: ## Lints, tests and builds the web UI, which the next build embeds; needs Node.js 20
+ui: ## Lints, tests and builds the web UI, which the next build embeds; needs Node.js 26
 	@scripts/ui
 	cd ui && npm run api && npx --no-install tsc --noEmit && npm run lint && npm test
 
-e2e: ## Runs the browser tests against the debug binary; needs Node.js 20
+e2e: ## Runs the browser tests against the debug binary; needs Node.js 26
 	@scripts/servers e2e
 	@scripts/ui
 	@$(MAKE) --no-print-directory debug

@@ -1,5 +1,4 @@
 //! Tests formats with real connectors: posted CSV is written to a file as JSON.
-#![expect(clippy::unwrap_used, reason = "tests may panic on unexpected results")]
 
 use std::{fs, path::Path, time::Duration};
 

@@ -1,6 +1,5 @@
 //! Tests programs that embed the library: the current example, and one written against each
 //! release.
-#![expect(clippy::unwrap_used, reason = "tests may panic on unexpected results")]
 
 use std::{
     fs,
@@ -16,15 +15,11 @@ use hermod::{
 use hermod_sdk::testkit::server::{MockHttpServer, RecordedHttpRequest};
 use serde_json::json;
 
-/// Returns the path of a compiled example. Examples are built next to the test binaries.
+/// Returns the path of a compiled example. Examples are in the profile's directory, above the test binaries.
 fn example(name: &str) -> PathBuf {
     let built = std::env::current_exe().unwrap();
-    built
-        .ancestors()
-        .nth(2)
-        .unwrap()
-        .join("examples")
-        .join(name)
+    let mut directories = built.ancestors().map(|parent| parent.join("examples"));
+    directories.find(|path| path.is_dir()).unwrap().join(name)
 }
 
 /// Runs an example, asserts that it succeeds and returns its standard output.

@@ -83,9 +83,7 @@ impl BenchCase {
             .subjects
             .iter()
             .find(|(subject, _)| *subject == self.reference);
-        let reference = reference
-            .map(|(_, samples)| samples.as_slice())
-            .unwrap_or_default();
+        let reference = reference.map_or_default(|(_, samples)| samples.as_slice());
         let row = |(subject, samples): &(&'static str, Vec<f64>)| {
             assert_eq!(
                 samples.len(),

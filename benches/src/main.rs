@@ -52,6 +52,8 @@ mod wrk;
 use std::process::ExitCode;
 
 use anyhow::bail;
+#[cfg(test)]
+use hermod_workspace_hack as _;
 
 use crate::{options::BenchOptions, report::BenchReport};
 

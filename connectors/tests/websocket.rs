@@ -104,10 +104,6 @@ async fn serve_connection(
     received: Arc<Mutex<ReceivedTraffic>>,
     mut outbound: broadcast::Receiver<Frame>,
 ) {
-    #[expect(
-        clippy::result_large_err,
-        reason = "the library requires this signature"
-    )]
     let record_handshake =
         |request: &Request, mut response: Response| -> Result<Response, ErrorResponse> {
             let headers = request.headers().iter();

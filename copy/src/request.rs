@@ -176,10 +176,7 @@ impl CopyRequest {
 
     /// Returns the flags of a migration. A copy has none of them set.
     pub(crate) fn flags(&self) -> MigrationFlags {
-        self.schema
-            .as_ref()
-            .map(|schema| schema.flags)
-            .unwrap_or_default()
+        self.schema.as_ref().map_or_default(|schema| schema.flags)
     }
 
     pub(crate) fn is_migration(&self) -> bool {

@@ -26,6 +26,9 @@ publish.workspace = true
 [lib]
 test = false
 doctest = false
+
+[lints.cargo]
+unused_dependencies = "allow"
 """
 TREE_LINE = re.compile(r"(?P<indent>[|` -]*)(?P<name>\S+) v(?P<version>\S+)(?P<notes>.*);(?P<features>\S*)")
 

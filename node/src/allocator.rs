@@ -15,6 +15,16 @@ const PURGE_DELAY_OPTION: c_int = 15;
 /// in mimalloc's default of a second, a sink with large batches frees a hundred megabytes.
 const PURGE_DELAY_MS: c_long = 250;
 
+/// Source: `mi_option_arena_purge_mult` in `mimalloc.h`. It multiplies the delay.
+const PURGE_FACTOR_OPTION: c_int = 24;
+
+/// Source: `mi_option_allow_thp` in `mimalloc.h`.
+const HUGE_PAGES_OPTION: c_int = 43;
+
+/// Allows huge pages, and splits them to return memory. By default only runs of 2 MiB are returned,
+/// even on a small node that has turned huge pages off.
+const SPLIT_HUGE_PAGES: c_long = 1;
+
 /// Source: `mi_option_arena_reserve` in `mimalloc.h`.
 const ARENA_RESERVE_OPTION: c_int = 23;
 
@@ -32,6 +42,8 @@ static BEFORE_MAIN: extern "C" fn() = fit_resource_limits;
 /// any other thread starts.
 pub(crate) fn configure() {
     set_default(PURGE_DELAY_OPTION, PURGE_DELAY_MS);
+    set_default(PURGE_FACTOR_OPTION, 1);
+    set_default(HUGE_PAGES_OPTION, SPLIT_HUGE_PAGES);
 }
 
 /// Reserves less under the limits that count reserved memory. Must not allocate.
@@ -77,7 +89,7 @@ fn use_one_malloc_arena() {
 mod tests {
     use super::*;
 
-    /// No other option has these defaults, so a new version of mimalloc cannot renumber them unnoticed.
+    /// A new version of mimalloc must not renumber these options, or change their defaults, unnoticed.
     #[test]
     #[expect(unsafe_code, reason = "calls a C function")]
     fn option_numbers_are_those_of_mimalloc() {
@@ -88,6 +100,8 @@ mod tests {
         // SAFETY: this is the declaration in `mimalloc.h`, and no test changes an option.
         let value_of = |option| unsafe { mi_option_get(option) };
         assert_eq!(value_of(PURGE_DELAY_OPTION), 1000);
+        assert_eq!(value_of(PURGE_FACTOR_OPTION), 4);
+        assert_eq!(value_of(HUGE_PAGES_OPTION), 2);
         assert!([1 << 20, LIMITED_ARENA_KIB].contains(&value_of(ARENA_RESERVE_OPTION)));
     }
 }

@@ -322,7 +322,7 @@ impl NodeMetadata {
 
     /// Returns how starved of CPU the voters are. It is not measured with other stores.
     pub(crate) fn strain(&self) -> Arc<Strain> {
-        self.raft.as_deref().map(strain).unwrap_or_default()
+        self.raft.as_deref().map_or_default(strain)
     }
 
     pub(crate) fn lease_store(&self) -> leases::LeaseStore {

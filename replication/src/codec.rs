@@ -3,7 +3,7 @@
 use std::{cell::RefCell, io, ptr};
 
 use bytes::Bytes;
-use postcard::ser_flavors::{Flavor, Size, io::WriteFlavor};
+use postcard::ser_flavors::{Flavor, Size};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
 
 /// Set in every format byte of this crate, and in none of the metadata store's. It tells their RPCs
@@ -30,14 +30,13 @@ pub(crate) fn is_group_format(bytes: &[u8]) -> bool {
 
 /// Returns the size of a value's encoding, without reading its byte strings.
 pub(crate) fn encoded_len<T: Serialize>(value: &T) -> io::Result<usize> {
-    let bytes = postcard::serialize_with_flavor(value, Size::default());
+    let bytes = postcard::serialized_size(value);
     Ok(1 + bytes.map_err(io::Error::other)?)
 }
 
 pub(crate) fn encode_into<T: Serialize>(value: &T, buffer: &mut Vec<u8>) -> io::Result<()> {
     buffer.push(GROUP_FLAG | VERSION);
-    postcard::to_io(value, buffer).map_err(io::Error::other)?;
-    Ok(())
+    postcard::to_extend(value, buffer).map_err(io::Error::other)
 }
 
 pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
@@ -55,7 +54,7 @@ pub(crate) fn encode_parts<T: Serialize>(value: &T, shared_min: usize) -> io::Re
     let (copied_bytes, _) = copied_bytes.map_err(io::Error::other)?;
     let mut buffer = Vec::with_capacity(1 + copied_bytes);
     buffer.push(GROUP_FLAG | VERSION);
-    let output = Lending::new(WriteFlavor::new(buffer), shared_min);
+    let output = Lending::new(buffer, shared_min);
     let (buffer, lent) =
         postcard::serialize_with_flavor(value, output).map_err(io::Error::other)?;
 
@@ -91,12 +90,14 @@ impl<F> Lending<F> {
 
 impl<F: Flavor> Flavor for Lending<F> {
     type Output = (F::Output, Vec<(usize, Bytes)>);
+    type PushError = F::PushError;
+    type FinalizeError = F::FinalizeError;
 
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), F::PushError> {
         self.try_extend(&[byte])
     }
 
-    fn try_extend(&mut self, data: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, data: &[u8]) -> Result<(), F::PushError> {
         if data.len() >= self.shared_min
             && let Some(payload) = LENT.take().filter(|lent| ptr::eq(&raw const **lent, data))
         {
@@ -108,7 +109,7 @@ impl<F: Flavor> Flavor for Lending<F> {
         self.output.try_extend(data)
     }
 
-    fn finalize(self) -> postcard::Result<Self::Output> {
+    fn finalize(self) -> Result<Self::Output, F::FinalizeError> {
         Ok((self.output.finalize()?, self.lent))
     }
 }

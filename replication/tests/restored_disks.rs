@@ -55,7 +55,7 @@ fn assert_kept_until_discarded(cluster: &mut Cluster) {
 
     let leader = cluster.leader().unwrap();
     assert_eq!(conflicts(cluster, leader), [cluster.member(0)]);
-    assert!(contents(cluster, 0) == kept);
+    assert_eq!(contents(cluster, 0), kept);
     let replicas = cluster.status(leader).unwrap().replicas;
     assert_eq!(replicas.iter().filter_map(|replica| replica.lag).count(), 2);
 

@@ -58,7 +58,7 @@ impl<'a> OptionSchema<'a> {
     /// Returns the schema of a property, which is empty if there is none.
     #[must_use]
     pub fn property(self, name: &str) -> Self {
-        self.declared(name).map(Self::from).unwrap_or_default()
+        self.declared(name).map_or_default(Self::from)
     }
 
     /// Returns the properties with their names.

@@ -1,6 +1,5 @@
 //! Enforces workspace conventions: allowed dependencies, a single dependency table, file names,
 //! decision records, documentation pages and links, and a page for every error code.
-#![expect(clippy::unwrap_used, reason = "tests may panic on unexpected results")]
 
 mod dependencies;
 mod docs;

@@ -105,9 +105,7 @@ impl<'a> OfflineSegmentIter<'a> {
             number,
             opened,
             known_end,
-            truncations: next_preamble
-                .map(SegmentTruncations::from_successor)
-                .unwrap_or_default(),
+            truncations: next_preamble.map_or_default(SegmentTruncations::from_successor),
         }))
     }
 

@@ -50,7 +50,7 @@ fn compressed_records_are_served_normally_and_use_less_space() {
         for log in [log, disk.copy().open_log(lz4_options()).unwrap()] {
             let a = log.find_stream("a").unwrap();
             let expected: Vec<_> = (0..600).map(record).collect();
-            assert!(payloads(&read_all(&log, a, Seq::ZERO)) == expected);
+            assert_eq!(payloads(&read_all(&log, a, Seq::ZERO)), expected);
             // Read a few records from the middle of a batch.
             let limit = LogReadLimit {
                 records: 3,

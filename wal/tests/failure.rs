@@ -406,7 +406,7 @@ fn i8_a_quota_below_what_is_stored_has_space_again_once_that_is_delivered() {
         }
         let discard = || {
             let kept = read_all(&log, idle, Seq::ZERO);
-            assert!(payloads(&kept) == vec![&dead_letter[..]; dead_letters]);
+            assert_eq!(payloads(&kept), vec![&dead_letter[..]; dead_letters]);
             let trim = |batch: &mut Batch| {
                 batch.trim(idle, Seq(dead_letters as u64));
                 batch.reserved();

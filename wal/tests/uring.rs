@@ -145,7 +145,7 @@ impl DiskFile for FailingFile {
         let left = |left: u32| left.checked_sub(1);
         match self
             .failures
-            .fetch_update(Ordering::SeqCst, Ordering::SeqCst, left)
+            .try_update(Ordering::SeqCst, Ordering::SeqCst, left)
         {
             Ok(_) => Err(io::Error::other("injected")),
             Err(_) => Ok(()),

@@ -40,7 +40,7 @@ pub async fn load(
     // Read second, so that the tables are never older than the summary.
     if let Some(tables) = store.get(&tables_key, ReadConsistency::Latest).await? {
         let document = serde_json::from_slice::<TablesDocument>(&tables.document);
-        verification.tables = document.map(|document| document.tables).unwrap_or_default();
+        verification.tables = document.map_or_default(|document| document.tables);
     }
     Ok(Some((verification, summary.version)))
 }

@@ -48,7 +48,7 @@ impl StoredDraft {
         let entity = context.registry.draft(&caller.user, workflow).await?;
         Ok(Self {
             key,
-            document: entity.as_ref().map(content).unwrap_or_default(),
+            document: entity.as_ref().map_or_default(content),
         })
     }
 

@@ -420,7 +420,7 @@ fn parse_etag(tag: &str) -> Option<Revision> {
         Some((version, encoding)) => {
             let encoding = encoding.trim_start_matches('-');
             let is_known = ["gzip", "br", "zstd", "deflate"].contains(&encoding);
-            Some(version).filter(|_| is_known)?
+            is_known.then_some(version)?
         }
     };
     version.parse().ok().map(Revision)

@@ -227,7 +227,7 @@ impl MysqlSession {
     /// Runs a query and returns its first value, which is empty if there is no row.
     pub(crate) async fn text(&mut self, sql: &str) -> Result<String, MysqlSessionError> {
         let row = self.row(sql).await?;
-        Ok(row.map(|row| row.text(0)).unwrap_or_default())
+        Ok(row.map_or_default(|row| row.text(0)))
     }
 
     /// Sends a statement. Returns whether a result set follows, which must be read to the end.

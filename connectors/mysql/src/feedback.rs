@@ -13,8 +13,7 @@ pub(crate) async fn on_server<T: ?Sized>(
     let uuid = session
         .row("SHOW GLOBAL VARIABLES WHERE Variable_name IN ('server_uuid', 'server_uid')")
         .await?
-        .map(|row| row.text(1))
-        .unwrap_or_default();
+        .map_or_default(|row| row.text(1));
     let identity = session
         .row("SELECT CONCAT_WS(' ', @@hostname, @@port, @@server_id, @@datadir)")
         .await?

@@ -63,7 +63,7 @@ pub async fn libpq_environment(
     let mut ports = Vec::new();
     for server in &settings.servers {
         hosts.push(server.host.clone());
-        addresses.push(server.address.map(|ip| ip.to_string()).unwrap_or_default());
+        addresses.push(server.address.map_or_default(|ip| ip.to_string()));
         ports.push(server.port.to_string());
     }
 

@@ -89,7 +89,7 @@ async fn emits_both_images_of_an_event_that_is_too_large_for_one_response() {
         changes[0].before.clone().unwrap(),
         changes[0].payload.bytes(),
     );
-    assert!(images == (image(1).into(), image(2).into()));
+    assert_eq!(images, (image(1).into(), image(2).into()));
 }
 
 #[tokio::test(flavor = "multi_thread")]

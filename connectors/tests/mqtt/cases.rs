@@ -21,7 +21,7 @@ async fn large_message_is_delivered_and_does_not_block_others() {
         server.publish(&["-t", &topic, "-q", "1"], &lines);
         let mut reader = MqttTestReader::open(&config, position).await;
         let payloads = reader.payloads(3).await;
-        assert!(payloads == ["before", &large, "behind"]);
+        assert_eq!(payloads, ["before", &large, "behind"]);
     }
 }
 
@@ -169,7 +169,7 @@ async fn check_warns_about_mosquitto_queue_limit() {
         payloads.extend(reader.payloads(1).await);
         reader.acknowledge().await;
     }
-    assert!(payloads == lines[..1000]);
+    assert_eq!(payloads, lines[..1000]);
     server.publish(&["-t", &topic, "-q", "1"], "later");
     assert_eq!(reader.payloads(1).await, ["later"]);
 }

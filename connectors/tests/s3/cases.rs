@@ -216,11 +216,16 @@ fn mock_store(
 /// When two writes race, S3 accepts one and rejects the other as if the object already existed.
 #[tokio::test]
 async fn write_conflict_is_retried_instead_of_treated_as_existing_object() {
-    let service = mock_store(|received, count| match (&*received.method, count) {
-        ("PUT", 0..3) => MockHttpAction::status(409)
+    // The conflict outlasts the client library's own retries, until the sink looks for the object again.
+    let lookups = AtomicUsize::new(0);
+    let service = mock_store(move |received, _| match &*received.method {
+        "PUT" if lookups.load(Ordering::Relaxed) < 2 => MockHttpAction::status(409)
             .with_body("<Error><Code>ConditionalRequestConflict</Code></Error>"),
-        ("PUT", _) => MockHttpAction::status(200).with_header("etag", "\"1\""),
-        _ => MockHttpAction::status(404),
+        "PUT" => MockHttpAction::status(200).with_header("etag", "\"1\""),
+        _ => {
+            lookups.fetch_add(1, Ordering::Relaxed);
+            MockHttpAction::status(404)
+        }
     });
     let mut sink = open(&config(&service.url(""), "b", &json!({}))).await;
     write(&mut *sink, &numbered_batch(0..3)).await;
@@ -230,10 +235,12 @@ async fn write_conflict_is_retried_instead_of_treated_as_existing_object() {
         .iter()
         .filter(|received| received.method == "PUT")
         .collect();
-    assert_eq!(puts.len(), 2);
+    let methods: Vec<_> = received.iter().map(|request| &*request.method).collect();
+    assert!(methods.ends_with(&["PUT", "HEAD", "PUT"]), "{methods:?}");
     assert!(puts.iter().all(|put| put.target == puts[0].target));
-    assert_eq!(puts[1].header("if-none-match"), Some("*"));
-    assert_eq!(puts[1].text(), "{\"n\":0}\n{\"n\":1}\n{\"n\":2}\n");
+    let last = puts.last().unwrap();
+    assert_eq!(last.header("if-none-match"), Some("*"));
+    assert_eq!(last.text(), "{\"n\":0}\n{\"n\":1}\n{\"n\":2}\n");
 }
 
 /// The response to a write was lost, but the object exists.

@@ -118,11 +118,7 @@ fn finish_table(plan: &mut MigrationPlan, table: &SchemaTable) {
         .iter()
         .filter(|column| matches!(&*column.data_type, "smallint" | "integer" | "bigint"))
     {
-        let default = column
-            .default
-            .as_ref()
-            .map(ToString::to_string)
-            .unwrap_or_default();
+        let default = column.default.as_ref().map_or_default(ToString::to_string);
         let sequence = match default
             .strip_prefix("nextval(")
             .and_then(|rest| rest.strip_suffix("::regclass)"))

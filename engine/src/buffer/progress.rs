@@ -116,7 +116,7 @@ impl ProgressState {
 
     /// Returns a sink's mark, including a position that arrived without messages.
     fn mark_of(&self, sink: Option<&SinkProgress>) -> ProgressMark {
-        let mut mark = sink.map(|sink| sink.mark.clone()).unwrap_or_default();
+        let mut mark = sink.map_or_default(|sink| sink.mark.clone());
         let position_seq = sink.map_or(0, |sink| sink.position_seq);
         if let Some(position) = &self.idle_mark.position
             && (position_seq..=mark.next).contains(&self.idle_mark.next)

@@ -80,6 +80,6 @@ impl SinkSet {
 
     /// Returns one more than the highest index.
     pub(super) fn capacity(self) -> usize {
-        (u64::BITS - self.0.leading_zeros()) as usize
+        self.0.bit_width() as usize
     }
 }

@@ -147,7 +147,7 @@ pub(super) fn sources(
         let mut settings = ConnectorSettings::of_source(&mut section, report);
         section.check_unread_keys(&keys::SOURCE, report);
         let Some(mut fields) = fields else { continue };
-        let schema = entry.map(SourceEntry::schema).unwrap_or_default();
+        let schema = entry.map_or_default(SourceEntry::schema);
         if entry.is_some() {
             prepare_config(&mut fields.config, &schema, edition, &section, report);
         }

@@ -32,8 +32,8 @@ pub(super) fn parse(text: &str) -> Result<(Value, LineIndex), DocumentSyntaxErro
     };
     loop {
         match builder.next_event()? {
-            (Event::StreamStart | Event::DocumentStart(..), _) => {}
-            (Event::StreamEnd, _) => {
+            (Event::StreamStart { .. } | Event::DocumentStart { .. }, _) => {}
+            (Event::StreamEnd { .. }, _) => {
                 return Err(DocumentSyntaxError::at(
                     1,
                     "the file contains no YAML document",
@@ -72,8 +72,8 @@ impl<'a> YamlValueBuilder<'a> {
     fn end(&mut self) -> Result<(), DocumentSyntaxError> {
         loop {
             match self.next_event()? {
-                (Event::DocumentEnd, _) => {}
-                (Event::StreamEnd, _) => return Ok(()),
+                (Event::DocumentEnd { .. }, _) => {}
+                (Event::StreamEnd { .. }, _) => return Ok(()),
                 (_, span) => {
                     return Err(DocumentSyntaxError::at(
                         span.start.line(),
@@ -95,10 +95,10 @@ impl<'a> YamlValueBuilder<'a> {
         self.count(1, line)?;
         let values_before = self.values;
         let height = match &event {
-            Event::SequenceStart(..) | Event::MappingStart(..) => 1,
-            Event::Alias(anchor) => self
+            Event::SequenceStart { .. } | Event::MappingStart { .. } => 1,
+            Event::Alias { anchor_id, .. } => self
                 .anchors
-                .get(anchor)
+                .get(anchor_id)
                 .map_or(0, |anchored| height(&anchored.0)),
             _ => 0,
         };
@@ -107,12 +107,16 @@ impl<'a> YamlValueBuilder<'a> {
             return Err(DocumentSyntaxError::at(line, message));
         }
         let (value, anchor) = match event {
-            Event::Scalar(text, style, anchor, tag) => {
-                (scalar(&text, style, tag.as_deref(), line)?, anchor)
-            }
-            Event::SequenceStart(_, anchor, _) => (self.sequence(pointer)?, anchor),
-            Event::MappingStart(_, anchor, _) => (self.mapping(pointer)?, anchor),
-            Event::Alias(anchor) => return self.alias(anchor, line),
+            Event::Scalar {
+                value: text,
+                style,
+                anchor_id,
+                tag,
+                ..
+            } => (scalar(&text, style, tag.as_deref(), line)?, anchor_id),
+            Event::SequenceStart { anchor_id, .. } => (self.sequence(pointer)?, anchor_id),
+            Event::MappingStart { anchor_id, .. } => (self.mapping(pointer)?, anchor_id),
+            Event::Alias { anchor_id, .. } => return self.alias(anchor_id, line),
             _ => return Err(DocumentSyntaxError::at(line, "expected a value")),
         };
         if anchor > 0 {
@@ -126,7 +130,7 @@ impl<'a> YamlValueBuilder<'a> {
         let mut items = Vec::new();
         loop {
             match self.next_event()? {
-                (Event::SequenceEnd, _) => return Ok(Value::Array(items)),
+                (Event::SequenceEnd { .. }, _) => return Ok(Value::Array(items)),
                 next => {
                     let child = format!("{pointer}/{}", items.len());
                     items.push(self.value(next, &child)?);
@@ -141,8 +145,8 @@ impl<'a> YamlValueBuilder<'a> {
             let (event, span) = self.next_event()?;
             let line = span.start.line();
             let name = match event {
-                Event::MappingEnd => return Ok(Value::Object(fields)),
-                Event::Scalar(text, ..) => text.into_owned(),
+                Event::MappingEnd { .. } => return Ok(Value::Object(fields)),
+                Event::Scalar { value, .. } => value.into_owned(),
                 _ => return Err(DocumentSyntaxError::at(line, "keys must be strings")),
             };
             let child = child_pointer(pointer, &name);
@@ -210,7 +214,7 @@ fn scalar(
         }
         Some("str") => false,
         Some(_) => true,
-        None => style == ScalarStyle::Plain,
+        None => matches!(style, ScalarStyle::Plain { .. }),
     };
     if !is_plain {
         return Ok(Value::from(text));

@@ -113,9 +113,8 @@ impl ProxySettings {
         let password = self.password.as_ref().map(Secret::resolve).transpose()?;
         url.set_password(password.as_deref())
             .map_err(|()| invalid_url())?;
-        Ok(ProxySelector(
-            Matcher::builder().all(url.to_string()).build().into(),
-        ))
+        let matcher = Matcher::builder().all(url.to_string()).build_strict();
+        Ok(ProxySelector(matcher.map_err(|_| invalid_url())?.into()))
     }
 }
 

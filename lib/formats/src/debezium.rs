@@ -180,10 +180,7 @@ pub(crate) fn change(
     };
     let mut change = message.clone();
     change.operation = operation;
-    let mut source = envelope
-        .get_mut("source")
-        .map(Value::take)
-        .unwrap_or_default();
+    let mut source = envelope.get_mut("source").map_or_default(Value::take);
     set_origin(&mut change, &source);
     let origin = stated_origin(&source);
     change.event_time_ms = ChangeSource::from(&source)
@@ -207,7 +204,7 @@ pub(crate) fn change(
     let before = RowImage::read(envelope["before"].take(), row_type)?;
     let after = RowImage::read(envelope["after"].take(), row_type)?;
     if let Some(row_type) = row_type {
-        let key = key.map(ChangeKey::names).unwrap_or_default();
+        let key = key.map_or_default(ChangeKey::names);
         let row = row_type.describe(&key, &after.unavailable, origin);
         let image = if after.row.is_some() { &after } else { &before };
         change.set_row(Some(row.with_json_nulls(image.json_nulls.iter().copied())));

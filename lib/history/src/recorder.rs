@@ -152,7 +152,7 @@ impl HistoryRecorder {
         };
         let mut event = HistoryEvent::at(start.at_ms, kind).of(&start.workflow);
         event.version = Some(start.version);
-        event.from = start.from.map(|(node, _)| node).unwrap_or_default();
+        event.from = start.from.map_or_default(|(node, _)| node);
         self.record_event(event);
     }
 

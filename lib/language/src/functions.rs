@@ -15,7 +15,10 @@ pub(crate) mod unavailable;
 mod unnest;
 mod yaml;
 
-use std::{fmt, sync::LazyLock};
+use std::{
+    fmt,
+    sync::{LazyLock, OnceLock},
+};
 
 use hermod_sdk::internal::{Release, StringSyntax};
 use vrl::{
@@ -118,6 +121,16 @@ fn metered(name: &'static str, inner: Box<dyn Function>) -> Box<dyn Function> {
     Box::new(MeteredFunction { name, inner, run })
 }
 
+/// Narrows `format` to a string. A list would multiply the work, and earlier releases reject it.
+fn with_one_format(standard: &[Parameter]) -> &'static [Parameter] {
+    static PARAMETERS: OnceLock<Vec<Parameter>> = OnceLock::new();
+    PARAMETERS.get_or_init(|| {
+        let mut parameters = standard.to_vec();
+        parameters[1] = Parameter::required("format", kind::BYTES, "The strptime format.");
+        parameters
+    })
+}
+
 /// The implementation of an overridden function. Receives its arguments in parameter order.
 type OverrideFn = fn(&[Option<Value>]) -> Resolved;
 
@@ -193,7 +206,11 @@ impl Function for MeteredFunction {
     }
 
     fn parameters(&self) -> &'static [Parameter] {
-        self.inner.parameters()
+        let standard = self.inner.parameters();
+        if self.name == "parse_timestamp" {
+            return with_one_format(standard);
+        }
+        standard
     }
 
     fn closure(&self) -> Option<closure::Definition> {

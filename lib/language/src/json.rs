@@ -119,9 +119,7 @@ pub(crate) fn merge_unnested(
     elements: &[Value],
 ) -> Result<Json, JsonEncodeError> {
     let mut origin = old.clone();
-    let mut items = get_mut(&mut origin, path)
-        .map(Json::take)
-        .unwrap_or_default();
+    let mut items = get_mut(&mut origin, path).map_or_default(Json::take);
 
     let mut merged = Vec::with_capacity(elements.len());
     for (index, element) in elements.iter().enumerate() {

@@ -130,6 +130,19 @@ fn rejects_huge_array_index() {
 }
 
 #[test]
+fn parse_timestamp_takes_one_format() {
+    let listed = r#".t = parse_timestamp!(.t, ["%s", "%+"])"#;
+    let errors = compile_errors(listed, ProgramPurpose::Change);
+    assert!(errors.contains("string"), "{errors}");
+
+    let given = ".t = to_unix_timestamp(parse_timestamp!(.t, .f))";
+    let parsed = transform(given, r#"{"t":"7","f":"%s"}"#);
+    assert_eq!(parsed.unwrap(), r#"{"t":7,"f":"%s"}"#);
+    let error = transform(given, r#"{"t":"7","f":["%s"]}"#).unwrap_err();
+    assert!(error.contains("expected string, got array"), "{error}");
+}
+
+#[test]
 fn stops_programs_that_would_exhaust_memory() {
     let payload = r#"{"price":"a","amount":99999999999,"t":"tttttttt","list":[1,2,3]}"#;
     for (text, reason) in [

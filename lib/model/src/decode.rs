@@ -90,7 +90,7 @@ fn fit(value: &mut Value, schema: OptionSchema<'_>, is_required: bool, misfits: 
             fit_fields(fields, schema, misfits);
         }
         Value::Array(items) => {
-            let item_schema = schema.items().map(OptionSchema::from).unwrap_or_default();
+            let item_schema = schema.items().map_or_default(OptionSchema::from);
             for item in items {
                 fit(item, item_schema, true, misfits);
             }

@@ -13,6 +13,7 @@ pub fn provider() -> Arc<CryptoProvider> {
 }
 
 #[cfg(not(feature = "aws-lc"))]
+#[expect(deprecated, reason = "it builds quickly, and releases use aws-lc-rs")]
 fn choose() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
 }

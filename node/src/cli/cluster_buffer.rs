@@ -99,7 +99,7 @@ impl ReplicaSourceArgs {
             None
         });
         let newer = metadata.filter(|metadata| metadata.revision() > archive.state.revision());
-        let mut unknown = newer.as_ref().map(placed_workflows).unwrap_or_default();
+        let mut unknown = newer.as_ref().map_or_default(placed_workflows);
         let known = placed_workflows(&archive.state);
         unknown.retain(|workflow| !known.contains(workflow));
         if unknown.is_empty() {

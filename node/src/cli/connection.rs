@@ -214,7 +214,7 @@ fn print_test(kind: &str, probe: &ExtendedConnectionTestResult) {
             output::line(format!("warning: {message}"));
         }
     } else {
-        let reason = message.map(|text| format!(": {text}")).unwrap_or_default();
+        let reason = message.map_or_default(|text| format!(": {text}"));
         let is_unmet = step == "prerequisites" && message.is_none();
         let summary = if is_unmet {
             "prerequisites are not met"

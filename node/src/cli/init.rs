@@ -180,8 +180,7 @@ impl WorkflowTemplate {
         }
 
         let suggestion = hermod_sdk::nearest(name, TEMPLATES.iter().map(|template| template.name))
-            .map(|similar| format!("; did you mean `{similar}`?"))
-            .unwrap_or_default();
+            .map_or_default(|similar| format!("; did you mean `{similar}`?"));
         Err(CommandError::new(
             ErrorCode::Document,
             format!("unknown template `{name}`{suggestion}"),

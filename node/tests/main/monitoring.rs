@@ -34,7 +34,7 @@ fn labels(braces: &str) -> Vec<(&str, &str)> {
     // After splitting on quotes, every second piece is a value and the piece before it holds the
     // label name.
     let pieces: Vec<_> = inside.split('"').collect();
-    let pairs = pieces.chunks_exact(2).map_while(|pair| {
+    let pairs = pieces.as_chunks::<2>().0.iter().map_while(|pair| {
         let label = pair[0].trim_start_matches([',', ' ']);
         (!label.starts_with('}')).then(|| (label.trim_end_matches(['=', '~', '!']), pair[1]))
     });

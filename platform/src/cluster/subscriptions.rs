@@ -71,7 +71,7 @@ impl StreamProxy {
         let Ok(_permit) = self.permits.try_acquire() else {
             return Some(SsePollResponse::TooMany);
         };
-        let body = postcard::to_allocvec(&request).ok()?;
+        let body = postcard::to_vec(&request).ok()?;
         let call = peers::call(&self.context, &peer, RpcTopic::Listen, body.into());
         let timeout = Duration::from_millis(request.wait_ms) + GRACE;
         let channel = &self.context.metadata.channel;
@@ -103,7 +103,7 @@ impl RpcHandler for StreamPollHandler {
             .map_err(|error| format!("invalid request: {error}"))?;
         let response = poll_local(&self.0, &request).await;
         let response = response.ok_or("the stream is not published on this node")?;
-        postcard::to_allocvec(&response)
+        postcard::to_vec(&response)
             .map(Bytes::from)
             .map_err(|error| error.to_string())
     }

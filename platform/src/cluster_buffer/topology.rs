@@ -171,8 +171,7 @@ impl Topology {
         self.hosts
             .iter()
             .find(|host| host.member == member)
-            .map(|host| host.fitness)
-            .unwrap_or_default()
+            .map_or_default(|host| host.fitness)
     }
 
     /// Returns whether a replica might still respond. It cannot once its node has been removed from

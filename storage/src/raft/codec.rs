@@ -1,5 +1,8 @@
 //! Binary encoding of entries, snapshots and RPCs: a format version followed by postcard.
 
+use std::convert::Infallible;
+
+use postcard::{DeserializerError, SerializerError, UnexpectedEnd};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// The format version that is written, and the newest that can be read.
@@ -15,12 +18,14 @@ pub(crate) enum RaftCodecError {
     #[error("{bytes} trailing bytes")]
     Trailing { bytes: usize },
     #[error("malformed")]
-    Malformed(#[from] postcard::Error),
+    Malformed(#[from] DeserializerError<UnexpectedEnd, Infallible>),
+    #[error("cannot be encoded")]
+    Unencodable(#[from] SerializerError<Infallible, Infallible>),
 }
 
 /// Encodes a value.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, RaftCodecError> {
-    Ok(postcard::to_extend(value, vec![FORMAT])?)
+    Ok(postcard::serialize_with_flavor(value, vec![FORMAT])?)
 }
 
 /// Decodes the output of [`encode`].

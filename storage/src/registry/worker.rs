@@ -73,7 +73,7 @@ impl MetadataRegistry {
                 .map_or(ObjectPrecondition::Absent, |entity| {
                     ObjectPrecondition::Version(entity.version)
                 });
-            let mut document = current.map(|entity| entity.document).unwrap_or_default();
+            let mut document = current.map_or_default(|entity| entity.document);
             for (name, value) in fields {
                 document.insert(name.clone(), value.clone());
             }

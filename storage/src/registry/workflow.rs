@@ -198,7 +198,7 @@ impl MetadataRegistry {
         // The new version number is derived from the object just read, so the write must expect
         // exactly that object.
         let precondition = exact_precondition(&key, write.expect, current_version)?;
-        let previous = current.map(|entity| entity.document).unwrap_or_default();
+        let previous = current.map_or_default(|entity| entity.document);
         let version = version_number(&previous) + 1;
         let is_edit = current_version.is_some() && !matches!(kind, SaveKind::Declared(_));
         let flag_source = if is_edit { &previous } else { &write.document };

@@ -52,7 +52,7 @@ enum SqlBatchError {
     /// The transaction failed before the commit and had no effect.
     Aborted(sqlx::Error),
     /// The commit was not acknowledged, so its outcome is unknown.
-    InDoubt(sqlx::Error, SqlBatchOutcome),
+    InDoubt(sqlx::Error, Box<SqlBatchOutcome>),
     /// The database has lost changes that this node has already seen.
     DataLoss(String),
 }
@@ -164,7 +164,7 @@ impl SqlStoreWriter {
             let error = match failure {
                 SqlBatchError::Aborted(error) => error,
                 SqlBatchError::InDoubt(error, outcome) => match self.resolve_in_doubt().await {
-                    Some(true) => return self.finish(batch, outcome),
+                    Some(true) => return self.finish(batch, *outcome),
                     Some(false) => error,
                     None => {
                         let error = error::to_store_error(error).to_string();
@@ -226,7 +226,7 @@ impl SqlStoreWriter {
         // may or may not have committed.
         let committed = timeout(limit, transaction.commit()).await;
         if let Err(error) = committed.unwrap_or(Err(sqlx::Error::PoolTimedOut)) {
-            return Err(SqlBatchError::InDoubt(error, outcome));
+            return Err(SqlBatchError::InDoubt(error, Box::new(outcome)));
         }
         self.connection = Some(connection);
         Ok(outcome)

@@ -107,7 +107,7 @@ impl FrameHeader {
         );
         frame.extend_from_slice(&bytes[..FRAME_BYTES]);
         let mut rest = &payloads[..];
-        for op_header in headers.chunks_exact(OP_BYTES) {
+        for op_header in headers.as_chunks::<OP_BYTES>().0 {
             let (payload, remaining) =
                 rest.split_at_checked(FrameOp::decode_header(op_header, 0)?.payload_bytes)?;
             frame.extend_from_slice(op_header);

@@ -183,7 +183,7 @@ impl RelocationMap {
     /// Decodes the output of `encode`. Returns `None` if the parts are out of order.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let (mut parts, mut next) = (Vec::with_capacity(bytes.len() / PART_BYTES), Seq::ZERO);
-        for bytes in bytes.chunks_exact(PART_BYTES) {
+        for bytes in bytes.as_chunks::<PART_BYTES>().0 {
             let records = SeqRange {
                 first: seq_at(bytes, 0),
                 next: seq_at(bytes, 8),

@@ -105,7 +105,7 @@ fn salvage_operation(seed: ChecksumSeed, bytes: &[u8], offset: usize) -> Option<
 /// Salvages the operation headers of a compressed frame, which identify the lost records. No
 /// payload can be recovered.
 fn salvage_compressed(seed: ChecksumSeed, frame: &FrameHeader, bytes: &[u8]) -> Vec<SalvagedOp> {
-    let headers = bytes[FRAME_BYTES..].chunks_exact(OP_BYTES);
+    let headers = bytes[FRAME_BYTES..].as_chunks::<OP_BYTES>().0.iter();
     let parts = frame.compressed_parts(bytes);
     let payloads = parts
         .and_then(|(_, block)| compression::decompress(block, frame.uncompressed_bytes as usize));

@@ -246,7 +246,8 @@ impl<'a> SegmentScanner<'a> {
             }
             // Most of the searched range is zeros, payload or stale frames, so scan the buffered
             // bytes for the magic first.
-            let Some(hit) = bytes.chunks_exact(8).position(is_frame) else {
+            let (words, _) = bytes.as_chunks::<8>();
+            let Some(hit) = words.iter().position(|word| is_frame(word)) else {
                 offset += (bytes.len() / 8 * 8) as u64;
                 continue;
             };

@@ -205,14 +205,16 @@ fn name_and_expiry(
         .collect::<Result<_, _>>()
         .map_err(|error| unusable(path, error))?;
     let expires_at = chain.iter().map(|certificate| {
-        let not_after = certificate.tbs_certificate.validity.not_after;
+        let not_after = certificate.tbs_certificate().validity().not_after;
         not_after.to_unix_duration().as_secs()
     });
     let names = chain.first().and_then(|certificate| {
-        let names = certificate.tbs_certificate.get::<SubjectAltName>();
+        let names = certificate
+            .tbs_certificate()
+            .get_extension::<SubjectAltName>();
         names.ok().flatten()
     });
-    let names = names.map(|(_, names)| names.0).unwrap_or_default();
+    let names = names.map_or_default(|(_, names)| names.0);
     let name = names.into_iter().find_map(|name| match name {
         GeneralName::DnsName(name) if !name.as_str().contains('*') => Some(name.to_string()),
         _ => None,

@@ -15,7 +15,7 @@ fn forwarded() -> ForwardedRequest {
 /// Nodes of different versions communicate, so the encoding must not change.
 #[test]
 fn wire_format_is_stable() {
-    let bytes = postcard::to_stdvec(&forwarded()).unwrap();
+    let bytes = postcard::to_vec(&forwarded()).unwrap();
     let expected = [
         &[2, 1, b'a', 4][..],
         b"POST",
@@ -37,10 +37,7 @@ fn wire_format_is_stable() {
             protocol,
             ..forwarded()
         };
-        assert_eq!(
-            usize::from(postcard::to_stdvec(&request).unwrap()[0]),
-            number
-        );
+        assert_eq!(usize::from(postcard::to_vec(&request).unwrap()[0]), number);
     }
 
     let response = ForwardedResponse {
@@ -48,7 +45,7 @@ fn wire_format_is_stable() {
         headers: vec![("retry-after".to_owned(), Bytes::from_static(b"1"))],
         body: Bytes::from_static(b"{}"),
     };
-    let bytes = postcard::to_stdvec(&response).unwrap();
+    let bytes = postcard::to_vec(&response).unwrap();
     let expected = [
         &[0xf7, 3, 1, 11][..],
         b"retry-after",

@@ -239,7 +239,7 @@ pub(crate) fn unexpected_reply() -> ConnectorError {
 
 /// Returns a text field of a reply that alternates names and values.
 pub(crate) fn field<'a>(reply: &'a RespValue, name: &str) -> Option<&'a str> {
-    let mut pairs = reply.as_array()?.chunks_exact(2);
+    let mut pairs = reply.as_array()?.as_chunks::<2>().0.iter();
     text(&pairs.find(|pair| text(&pair[0]) == Some(name))?[1])
 }
 

@@ -39,8 +39,7 @@ impl ExportFormat {
                 .collect(),
         )
         .filter(|_| !columns.is_empty())
-        .map(|csv| csv.header_line())
-        .unwrap_or_default()
+        .map_or_default(|csv| csv.header_line())
     }
 
     fn csv_encoder(&self, columns: Vec<String>) -> Option<CsvRecordEncoder> {

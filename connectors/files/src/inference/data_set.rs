@@ -128,10 +128,7 @@ impl FileUnion {
                 .names
                 .index_of(&column.name)
                 .ok_or(UnionError::Malformed)?;
-            let mut value = fields
-                .get_mut(&*column.name)
-                .map(Value::take)
-                .unwrap_or_default();
+            let mut value = fields.get_mut(&*column.name).map_or_default(Value::take);
             if !cast(&mut value, column, &self.schema.columns()[index]) {
                 return Err(UnionError::Rounded(column.name.clone()));
             }

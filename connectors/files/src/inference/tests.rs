@@ -223,7 +223,7 @@ fn i12_rejected_record_has_its_other_values_converted_for_a_replay() {
 proptest! {
     #[test]
     fn every_inspected_value_fits_its_column(cells in "[0-9]{0,4}([-.,:/ eT|’][0-9]{0,4}){0,5}") {
-        for delimiter in [b',', b';'] {
+        for delimiter in *b",;" {
             column(delimiter, &cells, &InferenceOptions::default());
         }
     }

@@ -1,11 +1,14 @@
 //! The connection handshake: TLS negotiation and authentication.
 
-use std::{collections::HashMap, io};
+use std::{collections::HashMap, error::Error, io};
 
 use hermod_connectors_kit::connection::{
     keepalive::set_default_keepalive, offload::blocking, proxy::dial,
 };
 use mysql_common::{
+    auth::plugins::{
+        AuthProc, ChallengeResponsePlugin as _, Context, mysql_native_password::SCRAMBLE_LENGTH,
+    },
     constants::{CapabilityFlags, UTF8MB4_GENERAL_CI},
     io::ParseBuf,
     packets::{AuthPlugin, HandshakePacket, HandshakeResponse, SslRequest},
@@ -64,7 +67,7 @@ pub(crate) async fn connect(
     let mut authenticator = MysqlAuthenticator {
         options,
         plugin: AuthPlugin::MysqlNativePassword,
-        nonce: trim_nonce(&handshake.nonce()),
+        nonce: handshake.nonce()[..SCRAMBLE_LENGTH].to_vec(),
         is_secure,
     };
     // The server announces its default plugin, and requests a switch if the account uses a
@@ -155,9 +158,12 @@ fn serialize_packet(packet: &impl MySerialize) -> Vec<u8> {
     bytes
 }
 
-/// Strips the NUL terminator from the nonce.
-fn trim_nonce(bytes: &[u8]) -> Vec<u8> {
-    bytes.strip_suffix(b"\0").unwrap_or(bytes).to_vec()
+/// Strips the NUL terminator from a nonce. That of Ed25519 has none, and may end in any byte.
+fn trim_nonce(plugin: &AuthPlugin<'_>, bytes: &[u8]) -> Vec<u8> {
+    let trimmed = bytes
+        .strip_suffix(b"\0")
+        .filter(|_| *plugin != AuthPlugin::Ed25519);
+    trimmed.unwrap_or(bytes).to_vec()
 }
 
 /// State of the authentication exchange.
@@ -167,6 +173,28 @@ struct MysqlAuthenticator<'a> {
     nonce: Vec<u8>,
     /// Whether the connection is protected from eavesdropping.
     is_secure: bool,
+}
+
+impl Context for &MysqlAuthenticator<'_> {
+    fn pass(&self) -> &[u8] {
+        self.options.password.as_deref().unwrap_or("").as_bytes()
+    }
+
+    fn is_ipc_transport(&self) -> bool {
+        self.options.is_local()
+    }
+
+    fn is_tls_transport(&self) -> bool {
+        self.is_secure && !self.options.is_local()
+    }
+
+    fn scramble(&self) -> &[u8] {
+        &self.nonce
+    }
+
+    fn server_key_pem(&self) -> Option<&[u8]> {
+        None
+    }
 }
 
 impl MysqlAuthenticator<'_> {
@@ -194,10 +222,15 @@ impl MysqlAuthenticator<'_> {
                 self.options
             )));
         }
-        let data = self
-            .plugin
-            .gen_data(self.options.password.as_deref(), &self.nonce);
-        Ok(data.map(|data| serialize_packet(&data)))
+
+        let failed = |error: &dyn Error| {
+            MysqlSessionError::Login(format!("cannot log in to `{}`: {error}", self.options))
+        };
+        let mut plugin = AuthProc::init(&self.plugin).map_err(|error| failed(&error))?;
+        let response = plugin
+            .run(self, &self.nonce)
+            .map_err(|error| failed(&error))?;
+        Ok(response.data().map(<[u8]>::to_vec))
     }
 
     async fn finish(&mut self, packets: &mut MysqlPacketStream) -> Result<(), MysqlSessionError> {
@@ -210,7 +243,7 @@ impl MysqlAuthenticator<'_> {
                     let mut parts = packet[1..].splitn(2, |byte| *byte == 0);
                     let name = parts.next().unwrap_or_default();
                     self.plugin = AuthPlugin::from_bytes(name).into_owned();
-                    self.nonce = trim_nonce(parts.next().unwrap_or_default());
+                    self.nonce = trim_nonce(&self.plugin, parts.next().unwrap_or_default());
                     let response = self.auth_response()?.unwrap_or_default();
                     packets.send(&response).await?;
                 }
@@ -247,14 +280,14 @@ impl MysqlAuthenticator<'_> {
         let key = packets.receive().await?;
         let scrambled = password.bytes().zip(self.nonce.iter().cycle());
         let scrambled: Vec<u8> = scrambled.map(|(a, b)| a ^ b).collect();
-        // The library panics on an invalid key. Running it on a blocking thread turns the panic
-        // into an error.
+        // The server chooses the key's size, and so the time that this takes.
         let encrypted = blocking(move || {
             let key = key.get(1..).unwrap_or_default();
             mysql_common::crypto::encrypt(&scrambled, key)
         });
-        let encrypted = encrypted.await;
-        let encrypted = encrypted.map_err(|_| packets.protocol_error("an invalid public key"))?;
+        let Ok(Ok(encrypted)) = encrypted.await else {
+            return Err(packets.protocol_error("an invalid public key"));
+        };
         packets.send(&encrypted).await
     }
 }
@@ -268,6 +301,12 @@ mod tests {
 
     use super::*;
     use crate::config::MysqlConnectParams;
+
+    #[test]
+    fn ed25519_nonce_keeps_a_final_zero() {
+        assert_eq!(trim_nonce(&AuthPlugin::Ed25519, b"a\0"), b"a\0");
+        assert_eq!(trim_nonce(&AuthPlugin::MysqlNativePassword, b"a\0"), b"a");
+    }
 
     #[tokio::test]
     async fn enables_tcp_keepalive() {

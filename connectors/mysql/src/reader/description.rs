@@ -64,11 +64,7 @@ impl MysqlReader {
 
         let [database, columns, indexes, result] = outcome.into_array()?;
         Ok(TableFacts {
-            database: database
-                .rows
-                .first()
-                .map(|row| row.text(0))
-                .unwrap_or_default(),
+            database: database.rows.first().map_or_default(|row| row.text(0)),
             catalog_columns: columns.rows,
             unique_indexes: indexes.rows,
             result_columns: self.session.result_columns(&result)?,
@@ -195,8 +191,7 @@ fn unique_indexes_sql(condition: &str) -> String {
 fn unique_key(rows: &[MysqlTextRow]) -> Vec<String> {
     rows.chunk_by(|one, next| one.text(0) == next.text(0))
         .find(|parts| parts.iter().all(|row| row.text(2) == "0"))
-        .map(|parts| parts.iter().map(|row| row.text(1)).collect())
-        .unwrap_or_default()
+        .map_or_default(|parts| parts.iter().map(|row| row.text(1)).collect())
 }
 
 fn find_column<'a>(rows: &'a [MysqlTextRow], name: &str) -> Option<&'a MysqlTextRow> {

@@ -108,7 +108,7 @@ fn table(
         .collect();
 
     let mut table = SqlTargetTable::new(name, sql, columns);
-    table.definition_hash = rows.hashes.first().map(definition_hash).unwrap_or_default();
+    table.definition_hash = rows.hashes.first().map_or_default(definition_hash);
     table.effects = side_effects(&table, &rows.side_effects);
     table.parents = parents.into_iter().collect();
     Ok(with_keys(table, &rows.unique_indexes))

@@ -257,7 +257,7 @@ impl SqlSinkConnection for MysqlSinkConnection {
         if needs_create_sql(table, alteration) {
             let query = format!("SHOW CREATE TABLE {}", table.sql);
             let row = self.session.row(&query).await.map_err(with_hint)?;
-            create_sql = row.map(|row| row.text(1)).unwrap_or_default();
+            create_sql = row.map_or_default(|row| row.text(1));
         }
 
         let builder = MysqlAlterBuilder {

@@ -102,18 +102,20 @@ impl PgTransport {
 /// with SHA-256 replacing weaker ones.
 fn channel_binding(stream: &TlsStream<TcpStream>) -> Option<Vec<u8>> {
     let certificate = stream.get_ref().1.peer_certificates()?.first()?;
-    let algorithm = Certificate::from_der(certificate).ok()?.signature_algorithm;
-    Some(match algorithm.oid.to_string().as_str() {
-        // RSA and ECDSA with SHA-1 or SHA-256; then with SHA-384; then with SHA-512.
-        "1.2.840.113549.1.1.5"
-        | "1.2.840.10045.4.1"
-        | "1.2.840.113549.1.1.11"
-        | "1.2.840.10045.4.3.2" => Sha256::digest(certificate).to_vec(),
-        "1.2.840.113549.1.1.12" | "1.2.840.10045.4.3.3" => Sha384::digest(certificate).to_vec(),
-        "1.2.840.113549.1.1.13" | "1.2.840.10045.4.3.4" => Sha512::digest(certificate).to_vec(),
-        // Other algorithms, such as Ed25519, define no hash function.
-        _ => return None,
-    })
+    let parsed = Certificate::from_der(certificate).ok()?;
+    Some(
+        match parsed.signature_algorithm().oid.to_string().as_str() {
+            // RSA and ECDSA with SHA-1 or SHA-256; then with SHA-384; then with SHA-512.
+            "1.2.840.113549.1.1.5"
+            | "1.2.840.10045.4.1"
+            | "1.2.840.113549.1.1.11"
+            | "1.2.840.10045.4.3.2" => Sha256::digest(certificate).to_vec(),
+            "1.2.840.113549.1.1.12" | "1.2.840.10045.4.3.3" => Sha384::digest(certificate).to_vec(),
+            "1.2.840.113549.1.1.13" | "1.2.840.10045.4.3.4" => Sha512::digest(certificate).to_vec(),
+            // Other algorithms, such as Ed25519, define no hash function.
+            _ => return None,
+        },
+    )
 }
 
 /// Sends an `SSLRequest` and returns whether the server accepts it.

@@ -112,7 +112,7 @@ fn add_orders(collations: &[SimpleQueryRow], description: &mut TableDescription)
         let row = collations
             .iter()
             .find(|row| row.get(0) == Some(&*column.name));
-        let collation = row.map(|row| text(row, 1)).unwrap_or_default();
+        let collation = row.map_or_default(|row| text(row, 1));
         let is_varchar = column.native.starts_with("character varying");
         let name = if is_varchar { "text" } else { &*column.native };
         *order = format!("postgres {name} {collation}").into();

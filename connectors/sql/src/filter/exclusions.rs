@@ -54,8 +54,7 @@ impl ColumnFilter {
             .find(|entry| entry.names(table) && !entry.matches_column_of(table))?;
 
         let suggestion = nearest(&entry.column.text, table.columns.iter().map(String::as_str))
-            .map(|name| format!(" (did you mean `{name}`?)"))
-            .unwrap_or_default();
+            .map_or_default(|name| format!(" (did you mean `{name}`?)"));
         Some(format!(
             "`exclude_columns` lists `{}`, but table `{}.{}` has no such column{suggestion}; \
              correct or remove the entry",

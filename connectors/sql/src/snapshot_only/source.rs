@@ -63,9 +63,8 @@ impl SnapshotOnlySource {
 
         let (position, listing) = match start {
             SnapshotStart::Resume(position) if position.is_finished() => {
-                let listing = connected
-                    .map(|(_, listing)| finished_listing(&position, listing))
-                    .unwrap_or_default();
+                let listing =
+                    connected.map_or_default(|(_, listing)| finished_listing(&position, listing));
                 (*position, listing)
             }
             start => {

@@ -132,8 +132,7 @@ impl TableDefinition {
         let partition = self
             .partitioning
             .as_ref()
-            .map(|partitioning| format!("PARTITION BY {partitioning} "))
-            .unwrap_or_default();
+            .map_or_default(|partitioning| format!("PARTITION BY {partitioning} "));
 
         let row_id = self.has_row_id.then(|| ROW_ID_COLUMN.to_owned());
         let key = list(self.key.iter().map(|name| identifier(name)).chain(row_id));

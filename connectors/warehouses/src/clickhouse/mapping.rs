@@ -137,9 +137,7 @@ impl RowMapping {
         let mut required = Vec::new();
         for (index, column) in table.columns.iter().enumerate() {
             let declared = row.and_then(|row| row.column(&column.name));
-            let mut source_type = declared
-                .map(|(_, source)| SourceType::of(source))
-                .unwrap_or_default();
+            let mut source_type = declared.map_or_default(|(_, source)| SourceType::of(source));
             if table.merges_rows()
                 && declared.is_some_and(|(_, source)| source.key && source.kind == ColumnKind::Text)
             {

@@ -219,7 +219,5 @@ pub(super) async fn locate(
 
 /// Returns the origin under which a message's target is claimed.
 pub(super) fn claimed_origin(message: &Message) -> Origin {
-    captured_schema(message)
-        .map(|_| Origin::of(message))
-        .unwrap_or_default()
+    captured_schema(message).map_or_default(|_| Origin::of(message))
 }

@@ -103,10 +103,7 @@ pub(super) fn unquote(text: &str) -> String {
 /// Splits `Name(a, b) …` into the name and the arguments, if there are any.
 pub(super) fn split_call(text: &str) -> (&str, Vec<&str>) {
     let (name, rest) = text.split_at(text.find(['(', ' ']).unwrap_or(text.len()));
-    (
-        name,
-        rest.strip_prefix('(').map(split_list).unwrap_or_default(),
-    )
+    (name, rest.strip_prefix('(').map_or_default(split_list))
 }
 
 /// Returns whether text is `Name` or `Name(…)`, with nothing that could end it early in a statement.

@@ -358,7 +358,11 @@ impl SourceConnector for SseSource {
                 event.payload.size()
             ),
         )];
-        if event.metadata.get("sse_id").is_none_or(|id| id.is_empty()) {
+        if event
+            .metadata
+            .get("sse_id")
+            .is_none_or(hermod_sdk::Text::is_empty)
+        {
             findings.push(PreflightFinding::new(
                 FindingSeverity::Warning,
                 NO_IDS_WARNING,

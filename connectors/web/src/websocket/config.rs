@@ -91,8 +91,7 @@ impl WebSocketAccess {
     /// Returns the table name given to incoming messages: the last segment of the URL.
     pub(crate) fn table(&self) -> Text {
         resolve_url(&self.url)
-            .map(|url| default_table(&self.url, &url))
-            .unwrap_or_default()
+            .map_or_default(|url| default_table(&self.url, &url))
             .into()
     }
 

@@ -215,8 +215,7 @@ pub(super) async fn add_mysql_grants(
             };
             let column = row[4]
                 .as_ref()
-                .map(|column| format!(" ({})", backquote(column)))
-                .unwrap_or_default();
+                .map_or_default(|column| format!(" ({})", backquote(column)));
             let option = if text(row, 2) == "YES" {
                 " WITH GRANT OPTION"
             } else {

@@ -123,10 +123,7 @@ pub(super) async fn resolve(
                 cast: cast.argument.clone(),
                 source,
             })?;
-        cast.data_type = rows
-            .last()
-            .map(|row| text(row, 0).to_owned())
-            .unwrap_or_default();
+        cast.data_type = rows.last().map_or_default(|row| text(row, 0).to_owned());
     }
     Ok(resolved)
 }

@@ -64,10 +64,7 @@ impl DeclaredType {
         };
         Self {
             text: text.to_lowercase(),
-            base: tokens
-                .first()
-                .map(|it| it.value.to_lowercase())
-                .unwrap_or_default(),
+            base: tokens.first().map_or_default(|it| it.value.to_lowercase()),
             sizes: of_kind(TokenKind::Number)
                 .filter_map(|it| it.parse().ok())
                 .collect(),

@@ -142,8 +142,10 @@ impl CrashEvidence {
 /// Parses the file left by a crashed process and returns the suspects.
 pub(super) fn suspects_after_crash(file: &[u8]) -> Vec<CrashEvidence> {
     let slots = || {
-        file.chunks_exact(SLOT_BYTES)
-            .filter_map(CrashEvidence::decode)
+        file.as_chunks::<SLOT_BYTES>()
+            .0
+            .iter()
+            .filter_map(|slot| CrashEvidence::decode(slot))
     };
     let is_explained = slots().any(CrashEvidence::is_executing);
     let updated = slots().filter_map(|mut evidence| {

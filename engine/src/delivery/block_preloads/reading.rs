@@ -55,9 +55,7 @@ impl BlockScout {
         blocks_max: usize,
         predecessor: Option<Self>,
     ) -> Self {
-        let mut passed_tables = predecessor
-            .map(|scout| scout.passed_tables)
-            .unwrap_or_default();
+        let mut passed_tables = predecessor.map_or_default(|scout| scout.passed_tables);
         passed_tables.insert(first.message.qualified_table());
 
         Self {

@@ -56,7 +56,7 @@ impl MessageFetch {
         let ids = || stored(records).map(|record| (record.ticket.key, record.ticket.id));
         let buffered = ids().filter(|(key, id)| lot.is_none_or(|lot| !lot.holds(*key, *id)));
         Self {
-            parked: lot.map(|lot| lot.locate(ids())).unwrap_or_default(),
+            parked: lot.map_or_default(|lot| lot.locate(ids())),
             buffered: buffered.map(|(_, id)| id.seq).collect(),
             backlog_update: lot.map_or(0, ParkingLot::backlog_update),
         }

@@ -135,7 +135,7 @@ impl RequestTasks {
             records: records.clone(),
             created,
             has_failed,
-            reading: reading.as_ref().map(Arc::downgrade).unwrap_or_default(),
+            reading: reading.as_ref().map_or_default(Arc::downgrade),
         };
 
         let sink = self.delivery.id.clone();

@@ -114,8 +114,7 @@ impl OperatorInput {
 pub(crate) fn label_side(message: &mut Message, side: Text) {
     let sender = message
         .resume_point()
-        .map(|output| output.node.clone())
-        .unwrap_or_default();
+        .map_or_default(|output| output.node.clone());
     let label = match relayed_channel(message) {
         Some((origin, partition)) => with_channel(&sender, origin, partition),
         None => sender,

@@ -146,8 +146,7 @@ impl Pipeline {
                 .attempts
                 .lock()
                 .get_mut(index)
-                .map(mem::take)
-                .unwrap_or_default(),
+                .map_or_default(mem::take),
             may_reread: is_local && self.shared.buffer.ring().is_none(),
             gates: self.gates.clone(),
             limits: self.shared.limits,

@@ -74,9 +74,7 @@ impl ProgressDelay {
                     .unwrap_or(i64::MIN)
             }),
             input_time_ms,
-            finished: released
-                .map(|progress| progress.finished.clone())
-                .unwrap_or_default(),
+            finished: released.map_or_default(|progress| progress.finished.clone()),
         }
     }
 }

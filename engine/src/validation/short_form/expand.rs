@@ -58,8 +58,7 @@ pub fn expand_despite_errors(
 
     let mut sources = read_connectors(&mut options, "source", &id, &mut problems);
     let steps = take(&mut options, "steps")
-        .map(|section| step::read(&section, "", &mut problems))
-        .unwrap_or_default();
+        .map_or_default(|section| step::read(&section, "", &mut problems));
     let mut sinks = read_connectors(&mut options, "sink", &id, &mut problems);
 
     let auxiliary_sinks = connector::auxiliary_sinks(&options, &sinks);
@@ -235,7 +234,7 @@ fn read_connectors(
     if !is_misspelled {
         let example = connector::example(role);
         problems.add(
-            section.map(|section| section.pointer).unwrap_or_default(),
+            section.map_or_default(|section| section.pointer),
             format!("the workflow has no {role}; add one, such as `{role}: {example}`"),
         );
     }

@@ -82,7 +82,7 @@ impl OperatorRecord {
         let later = self.versions[message.version + 1..].iter();
         let applied = later.filter(|(_, is_applied)| *is_applied || message.is_bad);
         let is_fixed = message.awaits_fix;
-        let own = Some(&self.versions[message.version]).filter(|_| !is_fixed);
+        let own = (!is_fixed).then_some(&self.versions[message.version]);
         let all = own.into_iter().chain(applied);
         all.map(|(version, _)| version).collect()
     }

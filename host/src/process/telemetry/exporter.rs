@@ -172,10 +172,7 @@ impl OtlpExporter {
             retry_after: None,
         })?;
         let body = LimitedBody::read(&mut response, RESPONSE_BYTES_MAX).await;
-        let (status, body) = (
-            response.status(),
-            body.map(|body| body.bytes).unwrap_or_default(),
-        );
+        let (status, body) = (response.status(), body.map_or_default(|body| body.bytes));
         let reason = if status.is_success() {
             match ExportResponse::decode(body)
                 .ok()
@@ -190,9 +187,7 @@ impl OtlpExporter {
                 _ => return Ok(()),
             }
         } else {
-            let detail = ErrorStatus::decode(body)
-                .map(|status| status.message)
-                .unwrap_or_default();
+            let detail = ErrorStatus::decode(body).map_or_default(|status| status.message);
             format!("the collector responded with {status} {detail}")
         };
         Err(ExportFailure {

@@ -79,10 +79,7 @@ fn encode_span(span: MessageSpan) -> wire::OtlpSpan {
     wire::OtlpSpan {
         trace: span.context.trace.to_vec(),
         id: span.context.span.to_vec(),
-        parent: span
-            .parent
-            .map(|parent| parent.to_vec())
-            .unwrap_or_default(),
+        parent: span.parent.map_or_default(|parent| parent.to_vec()),
         name,
         kind,
         start_time_unix_nano: nanoseconds(span.began),

@@ -129,8 +129,7 @@ async fn send_request(request: RequestBuilder, mut secrets: SecretRedactor) -> R
 
     let bytes = LimitedBody::read(&mut response, MAX_RESPONSE_BYTES)
         .await
-        .map(|body| body.bytes)
-        .unwrap_or_default();
+        .map_or_default(|body| body.bytes);
     let body = secrets.quote(&String::from_utf8_lossy(&bytes), MAX_RESPONSE_CHARS);
     Err(format!("the server responded with {status}: {body}"))
 }

@@ -39,7 +39,8 @@ pub(super) async fn fetch(
     let credential =
         credential.map_err(|error| library_error("get a Google access token", &error))?;
     let token = credential
-        .and_then(|credential| credential.token)
+        .as_ref()
+        .and_then(Credential::token)
         .ok_or_else(|| {
             ConnectorError::new(
                 ErrorKind::ACTION_REQUIRED,
@@ -50,9 +51,9 @@ pub(super) async fn fetch(
             ))
         })?;
     Ok(Expiring {
-        value: token.access_token,
+        value: token.access_token().to_owned(),
         expires_at: token
-            .expires_at
+            .expires_at()
             .map(reqsign_core::time::Timestamp::as_system_time),
     })
 }
@@ -75,7 +76,7 @@ async fn default_credentials(
         let metadata = VmMetadataCredentialProvider::new().with_scope(scope.replace(' ', ","));
         return metadata.provide_credential(context).await;
     };
-    let Some(account) = credential.service_account.clone() else {
+    let Some(account) = credential.service_account().cloned() else {
         return Ok(Some(credential));
     };
     let key = match context

@@ -132,7 +132,7 @@ fn is_non_ascii_utf16(bytes: &[u8], encoding: &'static Encoding) -> bool {
     }
     // Most pairs of ASCII characters decode as Chinese characters in UTF-16.
     let is_printable = |byte: u8| byte.is_ascii_graphic() || byte == b' ';
-    let pairs = bytes.chunks_exact(2);
+    let pairs = bytes.as_chunks::<2>().0.iter();
     let ascii = pairs.filter(|pair| pair.iter().all(|&byte| is_printable(byte)));
     if 4 * ascii.count() > bytes.len() {
         return false;

@@ -365,8 +365,7 @@ mod tests {
         fn chunked_input_yields_the_same_lines(text in "([a-z\"\\{\\}]{0,9}\r?\n){0,30}[a-z]{0,3}", piece in 1_usize..50) {
             let whole = BufferedRecordReader::open(text.as_bytes(), RecordOptions::unset(RecordFormat::Raw), None);
             let whole: Vec<String> = whole
-                .map(|whole| whole.map(|found| String::from_utf8(found.made.payload).unwrap()).collect())
-                .unwrap_or_default();
+                .map_or_default(|whole| whole.map(|found| String::from_utf8(found.made.payload).unwrap()).collect());
             let found = records(text.as_bytes(), RecordFormat::Raw, piece).unwrap_or_default();
             prop_assert_eq!(found, whole);
         }

@@ -21,6 +21,7 @@ pub(crate) const COUNTED: &str = "_counted";
 pub(crate) const NUMBER: &str = "_number";
 const FLAT: &str = "_flat";
 const LEVEL: &str = "_level";
+const ONE: &str = "_one";
 const PATH: &str = "_path";
 const SCALE: &str = "_scale";
 const SHORT: &str = "_short";
@@ -50,6 +51,7 @@ pub(crate) const CHECKS: &[ArgumentCheck] = &[
     check("format_number", "scale", 1, SCALE),
     check("format_number", "decimal_separator", 2, SHORT),
     check("format_number", "grouping_separator", 3, SHORT),
+    check("parse_timestamp", "format", 1, ONE),
     check("parse_xml", "value", 0, XML),
     check("parse_yaml", "value", 0, YAML),
     check("set", "path", 1, PATH),
@@ -76,7 +78,7 @@ type CheckFn = fn(&Value) -> Result<(), vrl::compiler::ExpressionError>;
 
 /// Returns all check functions.
 pub(super) fn functions() -> impl Iterator<Item = Box<dyn Function>> {
-    let checks: [(&'static str, CheckFn); 9] = [
+    let checks: [(&'static str, CheckFn); 10] = [
         (COUNTED, meter::charge),
         (NUMBER, |value| {
             if value.is_bytes() {
@@ -97,6 +99,10 @@ pub(super) fn functions() -> impl Iterator<Item = Box<dyn Function>> {
             }
         }),
         (LEVEL, |value| at_most(value, LEVEL_MAX)),
+        (ONE, |value| match value {
+            Value::Array(_) => Err("expected string, got array".into()),
+            _ => Ok(()),
+        }),
         (PATH, |value| {
             let mut segments = value.as_array().unwrap_or_default().iter();
             segments.try_for_each(|segment| at_most(segment, INDEX_MAX as i64))

@@ -8,7 +8,6 @@ use regex::Regex;
 use syslog_loose::{ProcId, Protocol, Variant};
 use vrl::{
     compiler::Resolved,
-    prelude::VrlValueConvert as _,
     value::{KeyString, ObjectMap, Value},
 };
 

@@ -6,7 +6,7 @@
 
 use vrl::prelude::{
     ArgumentList, Context, Expression, ObjectMap, Resolved, TypeInfo, TypeState, Value,
-    VrlValueConvert as _, expression::Expr,
+    expression::Expr,
 };
 
 use crate::meter;

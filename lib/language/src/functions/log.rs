@@ -5,9 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use vrl::prelude::{
-    ArgumentList, Context, Expression, Resolved, TypeInfo, TypeState, Value, VrlValueConvert as _,
-};
+use vrl::prelude::{ArgumentList, Context, Expression, Resolved, TypeInfo, TypeState, Value};
 
 use crate::{json, meter};
 

@@ -9,7 +9,7 @@ use vrl::{
     prelude::{
         ArgumentList, Closure, Compiled, Context, Expression, ExpressionError,
         FunctionCompileContext, IterItem, ObjectMap, Resolved, TypeInfo, TypeState, Value,
-        VrlValueConvert as _, closure::Runner,
+        closure::Runner,
     },
 };
 

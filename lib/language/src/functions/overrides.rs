@@ -7,7 +7,6 @@ use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use uuid::{Builder, Uuid};
 use vrl::{
     compiler::{Resolved, conversion::Conversion},
-    prelude::VrlValueConvert as _,
     value::{Kind, Value},
 };
 

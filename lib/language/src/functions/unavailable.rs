@@ -8,7 +8,7 @@ const UNAVAILABLE: &[(&str, &[&str])] = &[
     ),
     (
         "its memory use cannot be limited",
-        &["decode_lz4", "parse_ruby_hash"],
+        &["decode_lz4", "parse_ddtags", "parse_ruby_hash"],
     ),
     (
         "it would misread numbers; use `parse_json`",

@@ -139,7 +139,7 @@ impl AvroEncoder<'_> {
                 (None, Some(value)) => default::to_document_value(self.types, field.type_id, value),
                 _ => None,
             };
-            let implicit_null = Some(&Value::Null).filter(|_| self.is_nullable(field.type_id));
+            let implicit_null = self.is_nullable(field.type_id).then_some(&Value::Null);
             let Some(value) = value.or(default_value.as_ref()).or(implicit_null) else {
                 return Err(SchemaViolation::new(format!(
                     "is missing the required field `{}`",

@@ -25,7 +25,7 @@ pub(super) fn breaking_change(
                 format!("does not accept all documents that the writer schema accepts{uncovered}");
             Some(BreakingChange::new("", reason))
         }
-        Ok((Containment::Unknown, _)) | Err(CanonicalizationError::UnsupportedOperand) => {
+        Ok((Containment::Unknown(_), _)) | Err(CanonicalizationError::UnsupportedOperand) => {
             let reason = "cannot be proven to accept all documents that the writer schema accepts";
             Some(BreakingChange::new("", reason))
         }

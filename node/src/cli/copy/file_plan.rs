@@ -17,8 +17,7 @@ pub(super) fn print(format: CliOutputFormat, plan: &FilePlan) {
     let table = plan
         .table
         .as_ref()
-        .map(|name| format!("table `{name}` of "))
-        .unwrap_or_default();
+        .map_or_default(|name| format!("table `{name}` of "));
     output::line(format!(
         "would copy {} of {} to {table}{}\n",
         count(plan.records, "record"),

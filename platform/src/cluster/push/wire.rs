@@ -3,8 +3,14 @@
 //! A single request has the form that every release reads. A batch starts with an empty string in
 //! place of the workflow ID.
 
+use std::convert::Infallible;
+
 use bytes::Bytes;
 use hermod_api::{ForwardedRequest, ForwardedResponse};
+use postcard::{DeserializerError, SerializerError, UnexpectedEnd, serialize_with_flavor};
+
+type EncodeError = SerializerError<Infallible, Infallible>;
+type DecodeError = DeserializerError<UnexpectedEnd, Infallible>;
 
 /// Push requests for one workflow.
 pub(super) struct PushEnvelope {
@@ -16,17 +22,17 @@ pub(super) struct PushEnvelope {
 }
 
 impl PushEnvelope {
-    pub(super) fn encode(&self) -> postcard::Result<Bytes> {
+    pub(super) fn encode(&self) -> Result<Bytes, EncodeError> {
         let sizes = self.requests.iter().map(|request| request.body.len() + 512);
         let buffer = Vec::with_capacity(sizes.sum());
         let encoded = match &*self.requests {
-            [request] => postcard::to_extend(&(&self.workflow, self.epoch, request), buffer),
-            requests => postcard::to_extend(&("", &self.workflow, self.epoch, requests), buffer),
+            [request] => serialize_with_flavor(&(&self.workflow, self.epoch, request), buffer),
+            requests => serialize_with_flavor(&("", &self.workflow, self.epoch, requests), buffer),
         };
         encoded.map(Bytes::from)
     }
 
-    pub(super) fn decode(body: &[u8]) -> postcard::Result<Self> {
+    pub(super) fn decode(body: &[u8]) -> Result<Self, DecodeError> {
         let (workflow, epoch, requests) = if let [0, batch @ ..] = body {
             postcard::from_bytes(batch)?
         } else {
@@ -42,10 +48,10 @@ impl PushEnvelope {
 }
 
 /// Encodes the responses in the order of their requests.
-pub(super) fn encode_responses(responses: &[ForwardedResponse]) -> postcard::Result<Bytes> {
+pub(super) fn encode_responses(responses: &[ForwardedResponse]) -> Result<Bytes, EncodeError> {
     let mut responses = responses.iter();
     let encoded = responses.try_fold(Vec::new(), |buffer, response| {
-        postcard::to_extend(response, buffer)
+        serialize_with_flavor(response, buffer)
     });
     encoded.map(Bytes::from)
 }
@@ -53,7 +59,7 @@ pub(super) fn encode_responses(responses: &[ForwardedResponse]) -> postcard::Res
 pub(super) fn decode_responses(
     mut body: &[u8],
     count: usize,
-) -> postcard::Result<Vec<ForwardedResponse>> {
+) -> Result<Vec<ForwardedResponse>, DecodeError> {
     let mut responses = Vec::with_capacity(count);
     for _ in 0..count {
         let (response, rest) = postcard::take_from_bytes(body)?;

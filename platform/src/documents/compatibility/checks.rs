@@ -47,15 +47,13 @@ impl ClusterCompatibility {
             ConnectorDirection::Sink => SINK,
         };
         self.member_below(NEWEST)
-            .map(|member| member.check(definition, document))
-            .unwrap_or_default()
+            .map_or_default(|member| member.check(definition, document))
     }
 
     /// Returns the parts of a bundle that an older member does not support.
     pub(crate) fn check_bundle(&self, bundle: &Value) -> Vec<DocumentDiagnostic> {
         self.member_below(NEWEST)
-            .map(|member| member.check(BUNDLE, &with_step_types(bundle)))
-            .unwrap_or_default()
+            .map_or_default(|member| member.check(BUNDLE, &with_step_types(bundle)))
     }
 
     /// Returns the latest edition that all members know.

@@ -168,7 +168,7 @@ impl EndpointIndex {
                     // The worker reports corrupt objects; one must not hide the endpoints of the
                     // others.
                     let entity = RegistryEntity::read(&object);
-                    let document = entity.map(|entity| entity.document).unwrap_or_default();
+                    let document = entity.map_or_default(|entity| entity.document);
                     self.insert(&object.key, &document);
                     self.revisions.insert(object.key.clone(), object.version);
                 }

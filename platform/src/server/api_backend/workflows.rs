@@ -97,10 +97,7 @@ impl WorkflowService for ApiBackend {
 
     fn parse_document(&self, text: &str) -> Result<Value, PlatformError> {
         hermod_host::bundle::parse_text(text).map_err(|error| {
-            let line = error
-                .line
-                .map(|line| format!("line {line}: "))
-                .unwrap_or_default();
+            let line = error.line.map_or_default(|line| format!("line {line}: "));
             invalid(line + &error.message)
         })
     }
@@ -326,7 +323,7 @@ impl WorkflowService for ApiBackend {
             .handler
             .broadcast::<OutcomePage>(Some(&node), request)
             .await?;
-        Ok(pages.pop().map(|(_, page)| page).unwrap_or_default())
+        Ok(pages.pop().map_or_default(|(_, page)| page))
     }
 
     async fn resend_job(

@@ -32,7 +32,7 @@ pub(super) async fn read(
     workflow: &mut Map<String, Value>,
     previous: Option<&Map<String, Value>>,
 ) -> Result<Vec<ProvisionedConnection>, ProvisionError> {
-    let referenced = previous.map(ConnectorReferences::of).unwrap_or_default();
+    let referenced = previous.map_or_default(ConnectorReferences::of);
     let mut connections: Vec<ProvisionedConnection> = Vec::new();
     let mut renamed = Vec::new();
     for (section, kind, direction) in [

@@ -233,7 +233,7 @@ fn workflow_snapshot(status: ExtendedWorkflowStatus) -> WorkflowObservation {
             })
             .chain(lagging_since_ms)
             .min(),
-        slots: source.map(slots).unwrap_or_default(),
+        slots: source.map_or_default(slots),
         id: status.workflow,
         standing: health,
         dead_letters: status.dead_letters,
@@ -272,7 +272,7 @@ async fn nodes(context: &PlatformContext) -> Result<Vec<NodeObservation>, regist
     let mut record_heartbeat = |name: &str, at_ms: u64| {
         let node = nodes.entry(name.to_owned()).or_default();
         name.clone_into(&mut node.name);
-        node.silent_since_ms = Some(at_ms).filter(|_| now_ms >= at_ms + UNRESPONSIVE_AFTER_MS);
+        node.silent_since_ms = (now_ms >= at_ms + UNRESPONSIVE_AFTER_MS).then_some(at_ms);
     };
     for (_, worker) in context.registry().workers().await? {
         // A worker that shut down cleanly or was removed is not reported as missing.

@@ -44,7 +44,7 @@ async fn call_in_parts_arrives_as_one_body() {
 
     let first = call(RpcTopic::Hello, "start");
     let result = connections.call_in_parts(&node.address, first, &more, CALL_TIMEOUT);
-    assert!(result.await == Ok(Bytes::from(format!("{joined:?}, true"))));
+    assert_eq!(result.await, Ok(Bytes::from(format!("{joined:?}, true"))));
     node.stop().await;
 }
 

@@ -200,7 +200,7 @@ async fn opens_new_connection_after_partition() {
 /// traffic; the others are unaffected.
 async fn forward(proxy: TcpListener, to: String, cut: CancellationToken) {
     let mut streams = JoinSet::new();
-    for number in 0.. {
+    for number in 0..u32::MAX {
         let (mut from, _) = proxy.accept().await.unwrap();
         let mut to = TcpStream::connect(&to).await.unwrap();
         let cut = if number == 0 {

@@ -128,7 +128,7 @@ impl SegmentIndex {
 
 fn decode_runs(bytes: &[u8], count: u32, moved: bool) -> Option<(Vec<IndexRun>, &[u8])> {
     let (runs, rest) = bytes.split_at_checked((count as usize).checked_mul(RUN_BYTES)?)?;
-    let run = |run: &[u8]| IndexRun {
+    let run = |run: &[u8; RUN_BYTES]| IndexRun {
         first: seq_at(run, 0),
         until: seq_at(run, 8),
         start: u32_at(run, 16),
@@ -136,7 +136,10 @@ fn decode_runs(bytes: &[u8], count: u32, moved: bool) -> Option<(Vec<IndexRun>, 
         bytes: u32_at(run, 24),
         moved,
     };
-    Some((runs.chunks_exact(RUN_BYTES).map(run).collect(), rest))
+    Some((
+        runs.as_chunks::<RUN_BYTES>().0.iter().map(run).collect(),
+        rest,
+    ))
 }
 
 #[cfg(test)]

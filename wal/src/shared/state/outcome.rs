@@ -356,8 +356,7 @@ impl LogMemoryState {
         };
         self.streams
             .get(&id)
-            .map(|stream| self.tail.slices(&stream.runs, from, limit, lsn_limit))
-            .unwrap_or_default()
+            .map_or_default(|stream| self.tail.slices(&stream.runs, from, limit, lsn_limit))
     }
 }
 

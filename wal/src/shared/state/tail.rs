@@ -187,7 +187,7 @@ impl LogTail {
 
 /// Adds the records of a span.
 pub(super) fn add_run(runs: &mut TailRuns, span: &FrameOpSpan, lsn: u64) {
-    debug_assert!(span.kind == FrameOpKind::Append);
+    debug_assert_eq!(span.kind, FrameOpKind::Append);
     runs.push_back(TailRun {
         first: span.seq,
         until: span.next(),

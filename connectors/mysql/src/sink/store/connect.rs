@@ -145,7 +145,7 @@ async fn configure<const N: usize>(
     let mut next = || results.next().expect("each statement has a result");
 
     next()?;
-    let database = next()?.first().map(|row| row.text(0)).unwrap_or_default();
+    let database = next()?.first().map_or_default(|row| row.text(0));
     if database.is_empty() {
         let message = "no database is configured, so the sink cannot store its committed offsets";
         return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)

@@ -109,7 +109,7 @@ fn parse_counter(result: MysqlQueryResult) -> Result<Option<u64>, MysqlSessionEr
     let text = match result {
         // The table was just dropped, or the account may read only some of its columns.
         Err(error) if matches!(error.code(), Some(1049 | 1142 | 1146)) => return Ok(None),
-        rows => rows?.first().map(|row| row.text(1)).unwrap_or_default(),
+        rows => rows?.first().map_or_default(|row| row.text(1)),
     };
     let options = text.lines().find(|line| line.starts_with(") "));
     let mut options = options.unwrap_or_default().split(' ');

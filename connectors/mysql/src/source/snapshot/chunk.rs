@@ -343,7 +343,7 @@ impl TableChunkReader {
         let until = binlog_end(session).await?;
         let messages = builder.finish(&self.table, None).map(|mut message| {
             // A row gets the same ID every time it is read.
-            let key = message.key.as_ref().map(Bytes::as_ref).unwrap_or_default();
+            let key = message.key.as_ref().map_or_default(Bytes::as_ref);
             message.id = [id_prefix, ":", &String::from_utf8_lossy(key)]
                 .concat()
                 .into();
@@ -393,7 +393,7 @@ pub(crate) async fn begin_snapshot(
         let row = rows
             .iter()
             .find(|row| row.text(0).eq_ignore_ascii_case(name));
-        row.map(|row| row.text(1)).unwrap_or_default()
+        row.map_or_default(|row| row.text(1))
     };
     Ok(BinlogCoordinates {
         file: value("Binlog_snapshot_file"),

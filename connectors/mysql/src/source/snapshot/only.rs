@@ -293,8 +293,7 @@ impl TableScan {
                 key: self
                     .by_key
                     .as_ref()
-                    .map(|it| it.key_literals(row))
-                    .unwrap_or_default(),
+                    .map_or_default(|it| it.key_literals(row)),
             })
             .collect())
     }

@@ -124,7 +124,7 @@ impl CommitSettings {
     async fn read(session: &mut MysqlSession) -> Result<Self, MysqlSessionError> {
         let sql = "SELECT @@GLOBAL.gtid_mode, @@GLOBAL.binlog_order_commits";
         let row = session.row(sql).await?;
-        let mode = row.as_ref().map(|row| row.text(0)).unwrap_or_default();
+        let mode = row.as_ref().map_or_default(|row| row.text(0));
         Ok(Self {
             has_gtids: mode != "OFF",
             has_anonymous: mode != "ON",

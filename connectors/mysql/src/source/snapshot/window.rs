@@ -121,7 +121,7 @@ impl TableSnapshotWindow {
         let missing = match message.operation {
             // A delete supersedes the entire row, whichever columns it includes.
             Operation::Delete => Vec::new(),
-            _ => message.row().map(omitted_columns).unwrap_or_default(),
+            _ => message.row().map_or_default(omitted_columns),
         };
         if let Some(history) = self.keys.get_mut(key) {
             history.record(self.last_chunk, missing);

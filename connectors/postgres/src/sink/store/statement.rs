@@ -229,7 +229,7 @@ fn step_sql(step: &SqlWriteStep<'_>, from: String) -> Vec<String> {
         SqlStatementKind::Patch => {
             let insert =
                 format!("{insert} WHERE NOT EXISTS (SELECT FROM {table} t WHERE {join_condition})");
-            let update = Some(update).filter(|_| !set.is_empty());
+            let update = (!set.is_empty()).then_some(update);
             update.into_iter().chain([insert]).collect()
         }
         SqlStatementKind::AddVersion | SqlStatementKind::CloseVersion => {

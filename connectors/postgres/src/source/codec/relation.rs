@@ -221,8 +221,7 @@ impl PgTableSchema {
             column.scale = value_type.scale;
             column.native = type_names
                 .get(index)
-                .map(|name| Text::from(&**name))
-                .unwrap_or_default();
+                .map_or_default(|name| Text::from(&**name));
             let mut json_prefix = bytes::BytesMut::new();
             value_json::write_text(&mut json_prefix, stream_column.name.as_bytes());
             json_prefix.extend_from_slice(b":");

@@ -24,7 +24,7 @@ pub(crate) async fn exchange_baseline(
     {
         if slot::find_in(catalog, spec.slot).await?.is_some() {
             let baseline = metadata.baseline.filter(|(slot, _)| slot == spec.slot);
-            return Ok(baseline.map(|(_, text)| text.into()).unwrap_or_default());
+            return Ok(baseline.map_or_default(|(_, text)| text.into()));
         }
         let layout = PublicationLayout::read(catalog, spec.publication, None).await?;
         let baseline = SchemaBaseline::of(&layout).encode();

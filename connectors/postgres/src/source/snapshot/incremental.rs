@@ -359,9 +359,7 @@ impl PgChunkReader {
         let last_key = copy_rows
             .last()
             .filter(|_| is_truncated || copy_rows.len() == limit);
-        let last_key = last_key
-            .map(|copy_row| row_key(table_schema, copy_row))
-            .unwrap_or_default();
+        let last_key = last_key.map_or_default(|copy_row| row_key(table_schema, copy_row));
         let row_bytes = bytes / copy_rows.len().max(1) + 1;
         self.chunk_rows = (CHUNK_BYTES_TARGET / row_bytes).clamp(1, CHUNK_ROWS_MAX);
         Ok(PgSnapshotChunk {

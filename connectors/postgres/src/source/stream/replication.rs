@@ -106,7 +106,7 @@ impl PgReplicationTask {
             return Ok(AcquiredSlot {
                 connection,
                 position,
-                confirmed: existing.map(|slot| slot.confirmed).unwrap_or_default(),
+                confirmed: existing.map_or_default(|slot| slot.confirmed),
                 database: server.database,
                 snapshot: None,
             });

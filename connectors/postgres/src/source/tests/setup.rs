@@ -364,10 +364,11 @@ async fn user_managed_publication_must_contain_configured_tables() {
     assert_eq!(error.kind(), hermod_sdk::ErrorKind::ACTION_REQUIRED);
     fixture.run(error.remedy().unwrap());
     fixture.open_without_snapshot().await.close().await.unwrap();
-    assert!(
+    assert_eq!(
         fixture.run(&format!(
             "SELECT obj_description(oid) IS NULL FROM pg_publication WHERE pubname = '{name}'"
-        )) == "t"
+        )),
+        "t"
     );
 }
 

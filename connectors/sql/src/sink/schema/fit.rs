@@ -29,7 +29,7 @@ pub(crate) struct ColumnCheck {
 impl ColumnCheck {
     pub(crate) fn new(source: Option<&Column>, mixes_types: bool, dialect: SqlDialect) -> Self {
         Self {
-            source_type: source.map(SourceType::of).unwrap_or_default(),
+            source_type: source.map_or_default(SourceType::of),
             source: source.cloned(),
             rounds_times: false,
             mixes_types,

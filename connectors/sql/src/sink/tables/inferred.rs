@@ -140,9 +140,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             }
         }
 
-        let existing = known
-            .map(|known| known.table.column_names())
-            .unwrap_or_default();
+        let existing = known.map_or_default(|known| known.table.column_names());
         let added = self.new_columns(&existing, columns);
         match (known, self.settings.new_column) {
             _ if added.is_empty() => Ok(()),

@@ -262,7 +262,7 @@ pub(super) fn parse_digest(text: &str) -> Option<[u8; 32]> {
         return STANDARD.decode(text).ok()?.try_into().ok();
     }
     let mut digest = [0; 32];
-    for (byte, pair) in digest.iter_mut().zip(hex.chunks_exact(2)) {
+    for (byte, pair) in digest.iter_mut().zip(hex.as_chunks::<2>().0) {
         let digit = |index: usize| char::from(pair[index]).to_digit(16);
         *byte = (digit(0)? * 16 + digit(1)?) as u8;
     }

@@ -11,8 +11,7 @@ fn first_list(tokens: &[SqlToken]) -> (Vec<&[SqlToken]>, &[SqlToken]) {
         .iter()
         .position(|token| token.is("("))
         .and_then(|at| split_group(&tokens[at..]))
-        .map(|(inner, after)| (split_list(inner), after))
-        .unwrap_or_default()
+        .map_or_default(|(inner, after)| (split_list(inner), after))
 }
 
 /// Adds the checks, collations and generated columns, and the names and timing of foreign keys.
@@ -38,7 +37,7 @@ pub(super) fn add_table_clauses(table: &mut SchemaTable, sql: &str) {
             } else if token.is_any(&["PRIMARY", "UNIQUE", "NULL", "DEFAULT"]) {
                 name = None;
             } else if let Some(expression) = argument.clone().filter(|_| token.is("CHECK")) {
-                let subject = column.map(|it| format!("_{}", it.name)).unwrap_or_default();
+                let subject = column.map_or_default(|it| format!("_{}", it.name));
                 table.checks.push(CheckConstraint {
                     name: name
                         .take()

@@ -62,7 +62,7 @@ impl GtidSet {
     pub(crate) fn covers(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Mysql(ours), Self::Mysql(theirs)) => theirs.iter().all(|(server, ranges)| {
-                let ours = ours.get(server).map(Vec::as_slice).unwrap_or_default();
+                let ours = ours.get(server).map_or_default(Vec::as_slice);
                 ranges.iter().all(|(first, last)| {
                     let contains = |(a, b): &(u64, u64)| a <= first && last <= b;
                     ours.iter().any(contains)
@@ -82,7 +82,7 @@ impl GtidSet {
         };
         let mut difference = BTreeMap::new();
         for (server, ranges) in ours {
-            let theirs = theirs.get(server).map(Vec::as_slice).unwrap_or_default();
+            let theirs = theirs.get(server).map_or_default(Vec::as_slice);
             let mut missing = Vec::new();
             for (first, last) in ranges {
                 let mut next = *first;

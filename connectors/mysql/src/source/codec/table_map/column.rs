@@ -84,7 +84,7 @@ impl BinlogColumnBuilder<'_> {
                 } else {
                     &mut self.sets
                 };
-                let labels = lists.next().map(Vec::as_slice).unwrap_or_default();
+                let labels = lists.next().map_or_default(Vec::as_slice);
                 enum_or_set_column(labels, &charset_info, is_enum, raw.meta[1])
             }
             (_, Some(charset_info)) => string_column(raw, &charset_info),

@@ -1,5 +1,9 @@
 //! The server's own mappings of East Asian character sets. They differ from the standards of the same
 //! names in some symbols, and a row must read the same in the binlog as in a snapshot (I12).
+#![expect(
+    clippy::single_range_in_vec_init,
+    reason = "a set of bytes is a list of ranges"
+)]
 
 use std::ops::RangeInclusive;
 

@@ -31,7 +31,7 @@ pub(super) fn existing_value(
         return None;
     }
     let kind = definition.identifier()?.to_ascii_uppercase();
-    let arguments = definition.group().map(Tokens::split).unwrap_or_default();
+    let arguments = definition.group().map_or_default(Tokens::split);
     let literal = match definition.after("DEFAULT") {
         // The server takes the last of several.
         Some(default) if default.has_any(&["DEFAULT"]) => return None,

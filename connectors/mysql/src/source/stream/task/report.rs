@@ -121,7 +121,7 @@ fn table_reports(
     for request in &position.again {
         reports.entry(&request.table_name()).phase = TablePhase::Pending;
     }
-    for (name, phase) in snapshot.map(ChunkedSnapshot::phases).unwrap_or_default() {
+    for (name, phase) in snapshot.map_or_default(ChunkedSnapshot::phases) {
         reports.entry(&name).phase = phase;
     }
     // A diverged table is listed even if it no longer exists.

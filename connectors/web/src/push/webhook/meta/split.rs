@@ -78,8 +78,7 @@ fn split_lists(
     for (name, item) in items {
         let contacts = contacts
             .as_ref()
-            .map(|contacts| format!(r#""contacts":{},"#, contacts.of(item)))
-            .unwrap_or_default();
+            .map_or_default(|contacts| format!(r#""contacts":{},"#, contacts.of(item)));
         let list_start = format!(r#""{name}":["#);
         events.push([&head, &contacts, &list_start, item.text(), "]}", tail].concat())?;
     }
