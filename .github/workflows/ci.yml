@@ -18,7 +18,12 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - name: Rust
-        run: rustup toolchain install 1.95 --profile minimal --component rustfmt,clippy && rustup default 1.95
+        run: rustup toolchain install 1.100 --profile minimal --component rustfmt,clippy && rustup default 1.100
+      - uses: actions/setup-node@v6
+        with: { node-version: 26 }
+      - uses: actions/setup-python@v6
+      - uses: actions/setup-java@v5
+        with: { distribution: temurin, java-version: 25 }
       - uses: mamba-org/setup-micromamba@v2
       - name: Lint and test
         run: bash .ci/run
@@ -29,7 +34,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - name: Rust
-        run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+        run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - name: Advisories
         run: scripts/tool cargo-deny cargo-deny 0.19.0 && scripts/advisories
 

@@ -10,15 +10,13 @@ import time
 from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any, Self, TypeVar
-
-T = TypeVar("T")
+from typing import Any, Self
 
 # Turns a hang into a failure. It is no bound on speed.
 TIMEOUT_SECONDS = 120
 
 
-def wait_for(description: str, probe: Callable[[], T | None]) -> T:
+def wait_for[T](description: str, probe: Callable[[], T | None]) -> T:
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while not (result := probe()):
         if time.monotonic() > deadline:

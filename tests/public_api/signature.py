@@ -48,7 +48,7 @@ class Printer:
     self_type: str = "Self"
     infers_opaque: bool = False
 
-    def with_self(self, self_type: str) -> "Printer":
+    def with_self(self, self_type: str) -> Printer:
         return replace(self, self_type=self_type)
 
     def item(self, item_id: int) -> Json:

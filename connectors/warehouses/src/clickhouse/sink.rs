@@ -123,7 +123,7 @@ impl SinkConnector for ClickHouseSink {
         partial: false,
     };
     const VERIFIED: Option<&'static str> =
-        Some("the ClickHouse engine 26.11; not tested against a cluster");
+        Some("the ClickHouse engine 26.12; not tested against a cluster");
     type Config = ClickHouseSinkConfig;
     /// Every insert creates a part. ClickHouse recommends one a second, of up to 100,000 rows.
     const BATCH: Option<BatchSize> = Some(BatchSize::new(100_000, 32 << 20).with_wait_ms(1000));
