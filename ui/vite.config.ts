@@ -117,7 +117,11 @@ export default defineConfig({
     reportCompressedSize: false,
     chunkSizeWarningLimit: 900,
     rolldownOptions: {
-      output: { codeSplitting: { groups: chunkGroups(resolve(import.meta.dirname, "src/main.tsx")) } },
+      output: {
+        // Every chunk lists the files that it needs, so their names add to each page.
+        chunkFileNames: "assets/[hash].js",
+        codeSplitting: { groups: chunkGroups(resolve(import.meta.dirname, "src/main.tsx")) },
+      },
     },
   },
   test: {

@@ -127,6 +127,18 @@ test("supports undo, redo, copy and paste, and keeps the draft across reloads", 
   assert.match(await page.getByTestId("live").innerText(), /^v1 live since \d\d:\d\d:\d\d/);
 });
 
+test("the More menu opens by keyboard each time, and returns the focus to its button", async () => {
+  await openPage(page, "/workflows/workflow/edit");
+  await button("More").focus();
+  for (let time = 0; time < 2; time += 1) {
+    await page.keyboard.press("Enter");
+    await focused('[role="menu"], [role="menuitem"]');
+    await page.keyboard.press("Escape");
+    await page.getByRole("menu").waitFor({ state: "detached" });
+    await focused('button[aria-label="More"]');
+  }
+});
+
 test("an unmet delivery guarantee is flagged on its edge, with the reason", async () => {
   await openPage(page, "/workflows/workflow/edit?settings=true");
   await page.getByLabel("repeats").selectOption("idempotent");

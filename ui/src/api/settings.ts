@@ -71,11 +71,6 @@ export const testDatabase = (body: DatabaseDraft) =>
 export const saveDatabase = (body: DatabaseDraft) =>
   data(api.PUT("/api/config/database", { params: csrfHeader, body }));
 
-export const nodeQuery = queryOptions({
-  queryKey: ["version"],
-  queryFn: () => data(api.GET("/api/version")),
-});
-
 const conditionalParams = (name: string, etag: string) => ({
   path: { name },
   header: { "If-Match": etag, ...csrfHeader.header },

@@ -7,7 +7,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useRouter } from "@tanstack/react-router";
 import { useState } from "react";
 import { globalSearchQuery } from "../api/globalSearch";
-import { commandText } from "../text/dashboard";
+import { commandText } from "../text/commands";
 import { text } from "../text/en";
 import { PAGES } from "./pages";
 import { useCan } from "./session";

@@ -2,7 +2,7 @@ import { ActionIcon, Button, Group, Kbd } from "@mantine/core";
 import { useHotkeys } from "@mantine/hooks";
 import { IconKeyboard, IconSearch } from "@tabler/icons-react";
 import { lazy, Suspense, useState } from "react";
-import { commandText } from "../text/dashboard";
+import { commandText } from "../text/commands";
 
 // Both are loaded lazily to keep the initial bundle small.
 const Commands = lazy(() => import("./Commands").then((module) => ({ default: module.Commands })));

@@ -1,8 +1,8 @@
-import { Button, Menu, type ButtonProps } from "@mantine/core";
+import { Button, type ButtonProps } from "@mantine/core";
 import type { ReactNode } from "react";
 import { useCan } from "../app/session";
 
-interface Action {
+export interface Action {
   /** The required API operation. */
   readonly operation: string;
   readonly onClick: () => void;
@@ -32,19 +32,3 @@ export function ActionButton({
 
 /** The color of destructive menu items, readable on the menu background. */
 export const DANGER = "var(--mantine-color-red-text)";
-
-/** The menu item equivalent of `ActionButton`. */
-export function ActionItem({
-  operation,
-  onClick,
-  children,
-  ...props
-}: Action & { color?: string; leftSection?: ReactNode }) {
-  const can = useCan()(operation);
-  if (!can) return null;
-  return (
-    <Menu.Item {...props} onClick={onClick}>
-      {children}
-    </Menu.Item>
-  );
-}

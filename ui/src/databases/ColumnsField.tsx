@@ -10,7 +10,7 @@ import { isObject, member, scalar, type Json, type JsonObject } from "../format/
 import { useInput, type FieldProps } from "../forms/Field";
 import { Fold } from "../forms/Fold";
 import { databaseText } from "../text/databases";
-import { ColumnLookup, type ColumnPair } from "./ColumnLookup";
+import type { ColumnPair } from "./ColumnLookup";
 import { entriesOf } from "./columns";
 import { discoveryConfigOf, hasAddress, namingRulesOf } from "./discoveryConfig";
 import { inferColumns } from "./infer";
@@ -19,6 +19,7 @@ import { columnsOf, IncomingMessageContext } from "./message";
 import { datasetNameOf, parseTableName } from "./names";
 
 const ColumnEntries = onDemand(async () => (await import("./ColumnEntries")).ColumnEntries);
+const ColumnLookup = onDemand(async () => (await import("./ColumnLookup")).ColumnLookup);
 const ColumnMatches = onDemand(async () => (await import("./ColumnMatches")).ColumnMatches);
 
 const text = databaseText.columns;

@@ -70,6 +70,7 @@ export const text = {
     close: "Close",
     start: "Start",
     stop: "Stop",
+    resume: "Resume",
     edit: "Edit",
     viewDefinition: "View definition",
     delete: "Delete",

@@ -1,14 +1,17 @@
 import { ViewportPortal } from "@xyflow/react";
 import { useCallback } from "react";
 import { Canvas } from "../../canvas/Canvas";
-import { StickyNotes } from "../../canvas/StickyNotes";
+import { onDemand } from "../../components/onDemand";
 import { parseNotes } from "../../editor/note";
-import { Minimap } from "./Minimap";
 import { NoteCard } from "./notes/NoteCard";
 import { EDITOR_OVERLAYS } from "./overlays";
 import { EditTools, MinimapToggle } from "./Tools";
 import type { DraftView } from "./useGraph";
 import type { WorkbenchState } from "./useWorkbench";
+
+// `NoteCard` is not among these: what is typed while a new note loads would act as shortcuts.
+const Minimap = onDemand(async () => (await import("./Minimap")).Minimap);
+const StickyNotes = onDemand(async () => (await import("../../canvas/StickyNotes")).StickyNotes);
 
 interface Props {
   readonly label: string;

@@ -1,9 +1,9 @@
-import { ActionIcon, Menu } from "@mantine/core";
+import { Menu } from "@mantine/core";
+import { useDisclosure } from "@mantine/hooks";
 import { notifications } from "@mantine/notifications";
-import { IconDots } from "@tabler/icons-react";
 import { useMutation } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
-import { lazy, Suspense, useState } from "react";
+import { lazy, Suspense, useEffect, useState, type ReactElement } from "react";
 import { deleteDraft } from "../../api/drafts";
 import type { LoadedWorkflow } from "../../api/workflows";
 import { DANGER } from "../../components/Action";
@@ -15,8 +15,9 @@ const Confirm = lazy(async () => ({ default: (await import("../../components/Con
 
 const text = editorText.tool;
 
-/** The menu of less common actions. */
+/** The menu of less common actions. It opens when it mounts; see `LazyMoreMenu`. */
 export function MoreMenu({
+  button,
   session,
   loaded,
   canEdit,
@@ -24,6 +25,7 @@ export function MoreMenu({
   onShow,
   onDiscarded,
 }: {
+  button: ReactElement;
   session: EditSession;
   loaded: LoadedWorkflow | undefined;
   canEdit: boolean;
@@ -33,6 +35,9 @@ export function MoreMenu({
 }) {
   const { id } = session;
   const navigate = useNavigate();
+  const [isOpen, { open, close }] = useDisclosure(false);
+  // A menu that starts open would not return the focus to its button.
+  useEffect(open, [open]);
   const [isConfirming, setConfirming] = useState(false);
   const isText = search.view === "text";
   const discard = useMutation({
@@ -49,12 +54,8 @@ export function MoreMenu({
   });
   return (
     <>
-      <Menu position="bottom-end">
-        <Menu.Target>
-          <ActionIcon variant="default" size="lg" aria-label={text.more}>
-            <IconDots size={18} />
-          </ActionIcon>
-        </Menu.Target>
+      <Menu position="bottom-end" opened={isOpen} onOpen={open} onClose={close}>
+        <Menu.Target>{button}</Menu.Target>
         <Menu.Dropdown>
           <Menu.Item onClick={() => onShow({ settings: true })}>{text.settings}</Menu.Item>
           <Menu.Item onClick={() => onShow(isText ? {} : { view: "text" })}>

@@ -5,10 +5,10 @@ import { useCallbackRef, useDebouncedValue, useLocalStorage, useMediaQuery } fro
 import { lazy, Suspense, useEffect, useMemo, useState, type DragEvent } from "react";
 import type { LoadedWorkflow } from "../../api/workflows";
 import { useCan } from "../../app/session";
-import { NoteList } from "../../canvas/NoteList";
 import { DraftedContext } from "../../canvas/useConnections";
 import { Loading } from "../../components/Loaded";
 import { NoWorkerNotice } from "../../components/NoWorkerNotice";
+import { onDemand } from "../../components/onDemand";
 import { differences } from "../../editor/changed";
 import { paletteItems, type PaletteItem } from "../../editor/kinds";
 import { NODE_HEIGHT, NODE_WIDTH } from "../../editor/layout";
@@ -19,9 +19,8 @@ import { StartStop } from "../workflows/StartStop";
 import { AddStep } from "./AddStep";
 import { EditorHeader, NewerVersionNotice } from "./EditorHeader";
 import { InspectorPlaceholder } from "./Inspector";
-import { MoreMenu } from "./MoreMenu";
+import { LazyMoreMenu } from "./LazyMoreMenu";
 import { DRAG_TYPE, Palette } from "./Palette";
-import { EditableNoteList } from "./notes/EditableNoteList";
 import { ProblemList } from "./ProblemList";
 import { OverlayContext, useOverlayStore } from "./overlays";
 import { endSession, autosave, flushDraft, type EditSession } from "./session";
@@ -36,6 +35,8 @@ const TextView = lazy(async () => ({ default: (await import("./TextView")).TextV
 const GraphList = lazy(async () => ({ default: (await import("./GraphList")).GraphList }));
 const SidePanel = lazy(async () => ({ default: (await import("./SidePanel")).SidePanel }));
 const PublishDialog = lazy(async () => ({ default: (await import("./PublishDialog")).PublishDialog }));
+const NoteList = onDemand(async () => (await import("../../canvas/NoteList")).NoteList);
+const EditableNoteList = onDemand(async () => (await import("./notes/EditableNoteList")).EditableNoteList);
 
 /** Debounce delay before comparing the draft with its saved and published versions. */
 const DEBOUNCE_MS = 150;
@@ -114,7 +115,7 @@ export function Workbench({
           {loaded && <StartStop workflow={loaded.view} />}
           {canEdit && <Button onClick={() => setPublishing(true)}>{text.publish.action}</Button>}
           {isWide && <WorkflowPanelToggle workbench={workbench} />}
-          <MoreMenu
+          <LazyMoreMenu
             session={session}
             loaded={loaded}
             canEdit={canEdit}

@@ -2,7 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { draftQuery } from "../../api/drafts";
 import { asProblem } from "../../api/problem";
-import { nodeQuery } from "../../api/settings";
+import { nodeQuery } from "../../api/node";
 import { versionQuery, workflowQuery, type LoadedWorkflow } from "../../api/workflows";
 import { useCan, useMe } from "../../app/session";
 import { fromBackup } from "../../editor/backup";

@@ -1,7 +1,8 @@
 import { Paper, SimpleGrid, Stack, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
-import { databaseQuery, nodeQuery } from "../../api/settings";
+import { nodeQuery } from "../../api/node";
+import { databaseQuery } from "../../api/settings";
 import { Facts } from "../../components/Facts";
 import { Loaded } from "../../components/Loaded";
 import { RequirePermission } from "../../components/RequirePermission";

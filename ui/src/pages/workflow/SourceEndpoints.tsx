@@ -23,26 +23,23 @@ import { ErrorAlert } from "../../components/ErrorAlert";
 import { Loading } from "../../components/Loaded";
 import type { Status } from "../../status/states";
 import { text as base } from "../../text/en";
-import { workflowText } from "../../text/workflows";
+import { endpointText as text } from "../../text/endpoint";
+import { entryPoint, type EntryPoint } from "./entry-point";
 import {
   listenerAddress,
   curlLine,
-  entryPoint,
   grpcurlLine,
   keyFieldsOf,
   messageOf,
   originOf,
   sampleBody,
   sendTest,
-  type EntryPoint,
-} from "./entry-point";
+} from "./requests";
 import type { TracedMessage } from "./trace/useMessageTrace";
 
 const AcceptedMessage = lazy(async () => ({
   default: (await import("./trace/AcceptedMessage")).AcceptedMessage,
 }));
-
-const text = workflowText.endpoint;
 
 /** The endpoints of a workflow's push sources. */
 export function SourceEndpoints({ workflow, document }: { workflow: Workflow; document: JsonObject }) {

@@ -4,7 +4,8 @@ import { parseExact, type JsonObject } from "../../format/exact";
 import { Problem } from "../../api/problem";
 import { undeliveredCounts } from "../workflows/DeleteDialog";
 import { versionLabel } from "../workflows/versionLabel";
-import { curlLine, entryPoint, grpcurlLine, originOf } from "./entry-point";
+import { entryPoint } from "./entry-point";
+import { curlLine, grpcurlLine, originOf } from "./requests";
 import { readWorkflowSearch } from "./search";
 
 const read = (text: string) => parseExact(text) as JsonObject;

@@ -4,7 +4,6 @@ import { startWorkflow, type Workflow } from "../../api/workflows";
 import { ActionButton } from "../../components/Action";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { text as base } from "../../text/en";
-import { workflowText } from "../../text/workflows";
 
 const StartStopDialog = lazy(async () => ({ default: (await import("./StartStopDialog")).StartStopDialog }));
 
@@ -52,7 +51,7 @@ function ResumeButton({ id, size }: { id: string; size: string }) {
         loading={start.isPending}
         onClick={() => start.mutate()}
       >
-        {workflowText.stop.resume}
+        {base.action.resume}
       </ActionButton>
       {start.error && <ErrorAlert error={start.error} />}
     </>

@@ -4,7 +4,7 @@ import type { TableStatus } from "../../../api/tables";
 import { grouped } from "../../../format/numbers";
 import { formatDuration } from "../../../format/time";
 import { useCan } from "../../../app/session";
-import { ActionItem } from "../../../components/Action";
+import { ActionItem } from "../../../components/ActionItem";
 import { ServerMessage } from "../../../components/ServerMessage";
 import { StackTable, type Column } from "../../../components/StackTable";
 import { Ago } from "../../../components/Time";

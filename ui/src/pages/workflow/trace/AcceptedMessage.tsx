@@ -1,9 +1,7 @@
 import { Alert } from "@mantine/core";
-import { workflowText } from "../../../text/workflows";
+import { endpointText as text } from "../../../text/endpoint";
 import { Deliveries } from "./Deliveries";
 import { useMessageTrace, type TracedMessage } from "./useMessageTrace";
-
-const text = workflowText.endpoint;
 
 /** Shows that a message was accepted and, separately, its delivery status at each sink. */
 export function AcceptedMessage({ id, sent }: { id: string; sent: TracedMessage }) {
