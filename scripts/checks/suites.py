@@ -19,12 +19,13 @@ from workspace import CARGO, ROOT, TestBinary
 LOGS = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "test-logs"
 # With two, the cores stay busy while one suite waits for its last test or for a server.
 CONCURRENT_SUITES = 2
-# Well above the longest suite, so that only a hung test reaches it, and fails with its log.
-SUITE_TIMEOUT_SECONDS = 40 * 60
+# Well above the longest test. A suite in which none ends for this long is killed.
+STALL_SECONDS = 12 * 60
 PROGRESS_SECONDS = 60
 TEST_COUNT = re.compile(r"^running (\d+) tests?$", re.MULTILINE)
 TEST_OUTCOME = re.compile(r"^test .+ \.\.\. (ok|FAILED|ignored)", re.MULTILINE)
 TEST_TIME = re.compile(r"^test (\S+) .*<([\d.]+)s>$", re.MULTILINE)
+SLOW_TEST = re.compile(r"^test (\S+) has been running for over", re.MULTILINE)
 FAILED_TEST = re.compile(r"^---- (.+?) stdout ----$", re.MULTILINE)
 BACKTRACE_LINE = re.compile(r"\s+(\d+: |at )|stack backtrace:|note: .*RUST_BACKTRACE")
 # Small enough for the causes of several failures to fit in the tail of a log.
@@ -74,6 +75,8 @@ def list_tests(binary: TestBinary) -> list[str]:
 def supervise(suite: Suite, process: subprocess.Popen[bytes], log: Path, finished: threading.Event) -> None:
     """Prints the progress of a long suite, and kills one that hangs."""
     start = time.monotonic()
+    progressed_at = start
+    ended = 0
     while not finished.wait(PROGRESS_SECONDS):
         seconds = time.monotonic() - start
         output = log.read_text(errors="replace")
@@ -81,9 +84,13 @@ def supervise(suite: Suite, process: subprocess.Popen[bytes], log: Path, finishe
         total = sum(map(int, TEST_COUNT.findall(output)))
         print(f"... {suite.name}: {len(outcomes)} of {total} tests after {seconds:.0f} s, {outcomes.count('FAILED')} failed", flush=True)
 
-        if seconds > SUITE_TIMEOUT_SECONDS and "HERMOD_TEST_LONG" not in os.environ:
+        if len(outcomes) > ended:
+            ended = len(outcomes)
+            progressed_at = time.monotonic()
+        if time.monotonic() - progressed_at > STALL_SECONDS and "HERMOD_TEST_LONG" not in os.environ:
+            hung = [name for name in SLOW_TEST.findall(output) if f"test {name} ... " not in output]
             with log.open("a") as file:
-                file.write("\nfailures:\nthe suite timed out; look for a test that is still running\n")
+                file.write(f"\nfailures:\nthe suite was killed, because these tests do not end: {' '.join(hung)}\n")
             os.kill(process.pid, signal.SIGKILL)
             return
 

@@ -1,9 +1,10 @@
 //! Dead letters count against their workflow's quota.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use hermod_engine::{AcknowledgmentLevel, BufferPlan, SubmitError, Workflow};
 use hermod_sdk::Message;
+use hermod_testkit::WAIT_TIMEOUT;
 use hermod_wal::{Log, LogOptions};
 
 use crate::kit::{
@@ -92,7 +93,13 @@ async fn i13_ring_buffer_dead_letters_stop_at_default_quota_and_can_be_replayed(
 
     sink.set_responder(|_| WriteAction::Write);
     let dlq = over_quota.dead_letters().unwrap();
+    let started = Instant::now();
     while sink.count() < 100 {
+        assert!(
+            started.elapsed() < WAIT_TIMEOUT,
+            "{:?}",
+            over_quota.status()
+        );
         over_quota.replay(&[dlq.bounds().0]).await.unwrap();
     }
     assert_eq!(dlq.count(), 0);
