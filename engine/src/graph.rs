@@ -194,6 +194,14 @@ impl CompiledGraph {
         self.entry_point(message).is_some()
     }
 
+    /// Returns the ID of the source's step at which a message enters, unless it enters at another step.
+    pub(crate) fn source_of(&self, message: &Message) -> Option<&str> {
+        match self.entry_point(message) {
+            Some((index, None)) => Some(&self.step_infos[index].id),
+            _ => None,
+        }
+    }
+
     /// Returns the decoder for a message at its entry point.
     pub(crate) fn decoder_of(&self, message: &Message) -> Option<&dyn Decoder> {
         match self.entry_point(message) {

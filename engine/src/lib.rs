@@ -145,6 +145,7 @@ pub mod internal {
     pub use crate::runtime::resend_job::{
         ResendJobError, cancel_resend_job, resend_job, run_resend_job, start_resend_job,
     };
+    pub use crate::runtime::takeover::handover::OtherOwners;
     pub use crate::storage::epoch::{DEFAULTS_VERSION, defaults_version};
     pub use crate::tables::{ended::EndedTables, losses::TargetLossEvent};
     pub use crate::validation::connection::{apply_connection, check_connection};

@@ -10,6 +10,7 @@
 mod execution;
 mod feedback;
 mod graph;
+mod key_settings;
 mod lane_key;
 mod lanes;
 mod options;
@@ -30,6 +31,7 @@ pub(crate) use execution::{ExecutionPlan, LookupFactory, LookupSource};
 pub(crate) use graph::DECODE;
 pub use graph::{EdgeDocument, GraphDocument, StepDocument};
 pub use hermod_sdk::nearest;
+pub(crate) use key_settings::{KeySettings, SourceKey, UnknownKey};
 pub(crate) use lane_key::{LaneKey, LaneRoute};
 pub(crate) use lanes::{LANES_MAX, LanePlan, lanes_unsupported_reason};
 pub(crate) use options::{

@@ -222,6 +222,7 @@ fn registers(log: &Log, scope: &str) -> Vec<String> {
         keys::replayed(scope),
         keys::resend_job(scope),
         keys::retention(scope),
+        keys::source_keys(scope),
         keys::store(scope),
     ];
     let mut names: Vec<String> = fixed_names

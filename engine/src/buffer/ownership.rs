@@ -133,53 +133,32 @@ pub trait PositionReplica: Send + Sync + 'static {
     }
 }
 
-/// I9: after more edits than this during a handover, the next owner holds all keys.
-const DEFINITIONS_MAX: usize = 4;
-
 /// The keys of all messages that a buffer has yet to deliver, even after a crash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BacklogKeys {
-    /// For each sink, the hashes of the keys, by the fingerprint of the steps and settings that they were
-    /// computed with. What is missing may be any keys.
-    pub(crate) sinks: BTreeMap<String, BTreeMap<u64, BTreeSet<u64>>>,
+    /// The fingerprints of the steps and settings under which the keys were computed.
+    pub(crate) definitions: BTreeSet<u64>,
+    /// For each sink, the hashes of the keys under any of them. A sink that is missing may have any keys.
+    pub(crate) sinks: BTreeMap<String, BTreeSet<u64>>,
 }
 
 impl BacklogKeys {
     /// Returns the keys of two backlogs together, as far as both are known.
     #[must_use]
     pub fn union(mut self, other: &Self) -> Self {
-        for (sink, definitions) in &mut self.sinks {
-            definitions.retain(|definition, keys| {
-                let more = other.sinks.get(sink).and_then(|it| it.get(definition));
-                keys.extend(more.into_iter().flatten());
-                more.is_some()
-            });
-        }
+        self.definitions
+            .retain(|definition| other.definitions.contains(definition));
+        self.sinks.retain(|sink, keys| {
+            let more = other.sinks.get(sink);
+            keys.extend(more.into_iter().flatten());
+            more.is_some()
+        });
         self
     }
 
-    /// Keeps what was known of the same backlog before an edit, because the next owner may still have
-    /// messages of those steps.
-    #[must_use]
-    pub fn following(mut self, earlier: Option<&Self>) -> Self {
-        for (sink, definitions) in earlier.iter().flat_map(|it| &it.sinks) {
-            let known = self.sinks.entry(sink.clone()).or_default();
-            for (definition, keys) in definitions {
-                if known.len() < DEFINITIONS_MAX {
-                    known.entry(*definition).or_insert_with(|| keys.clone());
-                }
-            }
-        }
-        self
-    }
-
-    /// Returns a sink's keys under all of some definitions, if each is known.
-    pub(crate) fn of(&self, sink: &str, definitions: &BTreeSet<u64>) -> Option<BTreeSet<u64>> {
-        let known = self.sinks.get(sink)?;
-        let mut keys = BTreeSet::new();
-        for definition in definitions {
-            keys.extend(known.get(definition)?);
-        }
-        Some(keys)
+    /// Returns a sink's keys, if they are known under all of some definitions.
+    pub(crate) fn of(&self, sink: &str, definitions: &BTreeSet<u64>) -> Option<&BTreeSet<u64>> {
+        let is_known = definitions.is_subset(&self.definitions);
+        self.sinks.get(sink).filter(|_| is_known)
     }
 }

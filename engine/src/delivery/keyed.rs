@@ -19,6 +19,7 @@
 
 mod attempt;
 mod consumers;
+mod edits;
 mod feed;
 mod fetch;
 mod parking;
@@ -92,7 +93,6 @@ const STOP_TIME_MAX: Duration = Duration::from_hours(24);
 /// What delivery per key needs besides the sink.
 pub(crate) struct KeyedSetup {
     pub(crate) requests_max: usize,
-    pub(crate) key_settings: u64,
     pub(crate) key_history: KeyHistory,
     pub(crate) lot: Option<ParkingLot>,
     pub(crate) attempts: StoredAttempts,
@@ -184,7 +184,6 @@ impl KeyedDelivery {
         let issuer = Arc::new(TicketIssuer::new(
             delivery.clone(),
             mem::take(&mut setup.key_history),
-            setup.key_settings,
         ));
         let gates = setup.may_reread.then(|| setup.gates.clone());
 

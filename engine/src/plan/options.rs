@@ -3,7 +3,7 @@
 use hermod_sdk::Text;
 use serde::{Deserialize, Serialize};
 
-use super::LanePlan;
+use super::{KeySettings, LanePlan};
 
 /// Options that apply to a whole workflow.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,8 +21,7 @@ pub(crate) struct WorkflowOptions {
     pub(crate) replicates_source: bool,
     /// Whether a failing key holds up as few others as possible, as in edition 3.
     pub(crate) isolates_keys: bool,
-    /// A fingerprint of the sources' settings that give messages their keys, or 0 if there are none.
-    pub(crate) key_settings: u64,
+    pub(crate) key_settings: KeySettings,
     /// How many tables have a status, if not the default.
     pub(crate) max_tables: Option<usize>,
     pub(crate) checks: SafetyChecks,

@@ -2,7 +2,9 @@
 
 use hermod_sdk::{Message, Operation, SinkFactory, SinkOrdering, fingerprint};
 
-use super::{ExecutionPlan, GraphDocument, LaneKey, LaneRoute, SafetyChecks, SinkPlan};
+use super::{
+    ExecutionPlan, GraphDocument, KeySettings, LaneKey, LaneRoute, SafetyChecks, SinkPlan,
+};
 
 #[derive(Clone)]
 pub(crate) struct OrderingKey {
@@ -17,9 +19,13 @@ pub(crate) struct OrderingKey {
 }
 
 impl ExecutionPlan {
-    /// Returns a fingerprint of all that gives the messages of some steps their keys, if a next owner may
+    /// Returns a fingerprint of all that gives the messages of a version their keys, if a next owner may
     /// deliver the keys that a former one no longer has.
-    pub(crate) fn handover_definition(&self, steps: &GraphDocument) -> Option<u64> {
+    pub(crate) fn handover_definition(
+        &self,
+        steps: &GraphDocument,
+        settings: &KeySettings,
+    ) -> Option<u64> {
         if !self.options.isolates_keys || self.sinks.iter().any(|sink| self.is_step(sink)) {
             return None;
         }
@@ -27,9 +33,7 @@ impl ExecutionPlan {
         let mut graph = serde_json::to_value(steps).ok()?;
         graph.sort_all_objects();
         let definitions = self.sinks.iter().map(|sink| {
-            let definition = self
-                .ordering_key(sink)
-                .definition(self.options.key_settings);
+            let definition = self.ordering_key(sink).definition(settings);
             fingerprint(format!("{}/{definition}", sink.id).as_bytes())
         });
         Some(definitions.fold(fingerprint(graph.to_string().as_bytes()), u64::wrapping_add))
@@ -69,10 +73,10 @@ impl OrderingKey {
         }
     }
 
-    /// Identifies how keys are read from messages, given the fingerprint of the source's settings.
-    pub(crate) fn definition(&self, key_settings: u64) -> u64 {
+    /// Identifies how keys are read from messages, given the sources' settings.
+    pub(crate) fn definition(&self, settings: &KeySettings) -> u64 {
         match self.lanes {
-            LaneKey::Key => self.lanes_fingerprint ^ key_settings,
+            LaneKey::Key => self.lanes_fingerprint ^ settings.fingerprint,
             _ => self.lanes_fingerprint,
         }
     }

@@ -10,8 +10,8 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
 use super::{
-    BufferLocation, ExecutionPlan, IdempotencyPlan, LANES_MAX, LaneKey, LanePlan, LookupSource,
-    SafetyChecks, SinkOptions, SinkPlan, StepDocument, WorkflowOptions, WorkflowPlan,
+    BufferLocation, ExecutionPlan, IdempotencyPlan, KeySettings, LANES_MAX, LaneKey, LanePlan,
+    LookupSource, SafetyChecks, SinkOptions, SinkPlan, StepDocument, WorkflowOptions, WorkflowPlan,
     lanes_unsupported_reason,
 };
 use crate::primitives::request_pool::REQUESTS_MAX;
@@ -35,6 +35,7 @@ const PRIORITIZE_DEAD_LETTERS: &str = "prioritize_dlq";
 const RATE_LIMIT: &str = "rate_limit";
 const REPLICATES_SOURCE: &str = "replicates_source";
 const SHARD_KEY: &str = "shard_key";
+const SOURCE_KEYS: &str = "source_keys";
 const STRICT_CHECKS: &str = "strict_checks";
 const VERIFY: &str = "verify";
 
@@ -55,6 +56,7 @@ pub(crate) fn encoded_option_keys(step_type: &str) -> &'static [&'static str] {
             ON_OVERSIZED,
             PRIORITIZE_DEAD_LETTERS,
             REPLICATES_SOURCE,
+            SOURCE_KEYS,
             STRICT_CHECKS,
             VERIFY,
         ],
@@ -198,7 +200,10 @@ impl WorkflowPlan {
             } else {
                 SafetyChecks::Lenient
             },
-            key_settings: decode(config, KEY_SETTINGS).unwrap_or(0),
+            key_settings: KeySettings {
+                fingerprint: decode(config, KEY_SETTINGS).unwrap_or(0),
+                sources: decode(config, SOURCE_KEYS).unwrap_or_default(),
+            },
             max_tables: decode(config, MAX_TABLES),
             retention: decode(config, KEEP),
             idempotency: decode(config, IDEMPOTENCY).unwrap_or_default(),
@@ -255,7 +260,12 @@ fn encode_workflow_options(options: &WorkflowOptions, config: &mut Map<String, V
     encode(
         config,
         KEY_SETTINGS,
-        Some(*key_settings).filter(|settings| *settings != 0),
+        Some(key_settings.fingerprint).filter(|fingerprint| *fingerprint != 0),
+    );
+    encode(
+        config,
+        SOURCE_KEYS,
+        Some(&key_settings.sources).filter(|sources| !sources.is_empty()),
     );
     encode(config, MAX_TABLES, *max_tables);
     encode(config, KEEP, *retention);

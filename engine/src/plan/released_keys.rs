@@ -28,7 +28,7 @@ impl ExecutionPlan {
         let (field, settings) = match shard_key {
             Some(LaneKey::Payload(name) | LaneKey::Metadata(name)) => (name.as_str(), 0),
             Some(LaneKey::Id) => ("id", 0),
-            _ => ("key", self.options.key_settings),
+            _ => ("key", self.options.key_settings.fingerprint),
         };
         let first_word = words(field).next().unwrap_or(field);
 

@@ -24,7 +24,7 @@ use super::{
     cluster_log::ClusterLog,
     options::EngineOptions,
     pipeline::{EngineResources, Pipeline, PipelineShared, Workflow},
-    takeover::{self, StartError, WorkflowTakeover},
+    takeover::{self, StartError, WorkflowTakeover, handover::OtherOwners},
     transition::EditOrders,
 };
 use crate::primitives::{
@@ -328,6 +328,18 @@ impl Engine {
         scope: &'a str,
         epoch: u64,
     ) -> BoxFuture<'a, Result<Workflow, StartError>> {
+        self.drain_beside(OtherOwners::default(), plan, scope, epoch)
+    }
+
+    /// Like [`Self::drain_orphaned`], for a buffer that other owners wait for, or that waits for theirs.
+    #[doc(hidden)]
+    pub fn drain_beside<'a>(
+        &'a self,
+        others: OtherOwners,
+        plan: WorkflowPlan,
+        scope: &'a str,
+        epoch: u64,
+    ) -> BoxFuture<'a, Result<Workflow, StartError>> {
         Box::pin(async move {
             let orders = self.orders_for(scope);
             self.orders().remove(scope);
@@ -336,7 +348,8 @@ impl Engine {
             plan.sinks
                 .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
             let log = self.log().ok_or(StartError::NoLog)?;
-            let takeover = takeover::take_over_orphan(&log, &plan, scope, epoch, &orders).await?;
+            let takeover =
+                takeover::take_over_orphan(&log, &plan, scope, epoch, &orders, others).await?;
             takeover.versions.connect(&plan.lookup_sources);
             self.run(plan, takeover, Some(log), None, None, None)
         })

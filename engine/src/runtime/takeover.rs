@@ -2,6 +2,7 @@
 //! write.
 
 pub(super) mod graph_versions;
+pub(crate) mod handover;
 mod healing_steps;
 mod passed_messages;
 mod restored_state;
@@ -30,6 +31,7 @@ use crate::{
         row_schemas, source_position,
     },
 };
+use handover::OtherOwners;
 pub(super) use passed_messages::read_former_steps;
 use passed_messages::{PassedMessages, SinkProgress};
 use restored_state::RestoredOperatorState;
@@ -198,8 +200,13 @@ pub(crate) async fn take_over(
         former = read_former_steps(log.log(), &plan.id)?;
     }
     transition.graphs.continue_with(&plan.graph, end);
+    let mut key_history = KeyHistory::read(log.log(), &plan.id);
+    key_history.adopt_released(plan.released_key_fingerprint(), &plan.options.key_settings);
+    key_history.continue_with(&plan.options.key_settings, &(oldest..end));
+
     let graphs = &transition.graphs;
-    let versions = graphs.compile(plan, &plan.id)?;
+    let mut versions = graphs.compile(plan, &plan.id)?;
+    versions.handover = handover::terms(plan, graphs, &key_history, oldest);
 
     let recovered = recover(
         log,
@@ -220,9 +227,6 @@ pub(crate) async fn take_over(
     };
     passed.add_update(plan, transition.replaced.clone(), &progress);
     let written = healing_steps::continued(plan, &buffer, &cursors, graphs, fresh);
-    let mut key_history = KeyHistory::read(log.log(), &plan.id);
-    key_history.adopt_released(plan.released_key_fingerprint(), plan.options.key_settings);
-    key_history.continue_with(plan.options.key_settings, &(oldest..end));
     let watermarks = sink_watermark::registers(log.log(), plan, &buffer, epoch, end);
     let savepoint = ownership.filter(|_| fresh);
     let savepoint = savepoint.and_then(|owner| owner.replica.remembered());
@@ -437,6 +441,7 @@ pub(crate) async fn take_over_orphan(
     scope: &str,
     epoch: u64,
     orders: &EditOrders,
+    others: OtherOwners,
 ) -> Result<WorkflowTakeover, StartError> {
     let missing = || corrupt(&keys::buffer(scope), &"the buffer does not exist");
     let (name, stream) = orphaned::stream_of(log.log(), scope).ok_or_else(missing)?;
@@ -460,9 +465,11 @@ pub(crate) async fn take_over_orphan(
     if transition.graphs.is_empty() {
         transition.graphs.continue_with(&plan.graph, end);
     }
-    let graphs = &transition.graphs;
-    let versions = graphs.compile(plan, scope)?;
-    let key_history = KeyHistory::read(log.log(), scope);
+    let mut graphs = transition.graphs.clone();
+    let mut key_history = KeyHistory::read(log.log(), scope);
+    handover::add_later_versions(plan, others.versions, &mut graphs, &mut key_history);
+    let mut versions = graphs.compile(plan, scope)?;
+    versions.handover = handover::terms(plan, &graphs, &key_history, oldest);
 
     let recovered = recover(log, &buffer, plan, scope, &cursors, graphs.backlog_update).await?;
     let mut passed = PassedMessages::new(
@@ -501,7 +508,7 @@ pub(crate) async fn take_over_orphan(
         rerouting: Arc::new(passed.compile(plan, &transition.graphs)),
         healing_steps: Vec::new(),
         only_replays: orphaned::is_level_delivered(log.log(), scope),
-        replica: None,
+        replica: others.earlier,
     })
 }
 

@@ -1,81 +1,120 @@
-//! Where in a buffer the source's settings for its messages' keys have changed (I4). Unlike steps,
-//! they cannot be applied to a message again.
+//! Where in a buffer the sources' settings for their messages' keys have changed (I4).
 //!
-//! The register has two u64 for each change: its first sequence number, and the fingerprint of the
+//! One register has two u64 for each change: its first sequence number, and the fingerprint of the
 //! settings. Before the first change, the fingerprint is 0, which stands for no settings.
 //! One more byte ends it. Without that, release 0.5.0 wrote it, whose fingerprints could also cover steps.
+//!
+//! A second register has the settings themselves, as JSON, by their fingerprints.
 
-use std::ops::Range;
+use std::{collections::BTreeMap, ops::Range};
 
 use hermod_wal::{Batch, Log};
 
 use super::keys;
+use crate::plan::{KeySettings, SourceKey};
+
+/// A register holds 64 KiB. Settings that do not fit are known only by their fingerprints.
+const SETTINGS_BYTES_MAX: usize = 60 << 10;
+
+type SettingsByFingerprint = BTreeMap<u64, BTreeMap<String, SourceKey>>;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct KeyHistory {
-    changes: Vec<[u64; 2]>,
+    /// Those before the first change.
+    initial: KeySettings,
+    changes: Vec<(u64, KeySettings)>,
     may_cover_steps: bool,
 }
 
 impl KeyHistory {
     pub(crate) fn read(log: &Log, scope: &str) -> Self {
+        let known: SettingsByFingerprint = log
+            .register(&keys::source_keys(scope))
+            .and_then(|json| serde_json::from_slice(&json).ok())
+            .unwrap_or_default();
+
         let bytes = log.register(&keys::key_history(scope)).unwrap_or_default();
         let (words, end) = bytes.as_chunks::<8>();
-        let (changes, _) = words.as_chunks::<2>();
+        let changes = words.as_chunks::<2>().0.iter().map(|change| {
+            let [from, fingerprint] = change.map(u64::from_le_bytes);
+            let settings = KeySettings {
+                fingerprint,
+                sources: known.get(&fingerprint).cloned().unwrap_or_default(),
+            };
+            (from, settings)
+        });
         Self {
-            changes: changes
-                .iter()
-                .map(|change| change.map(u64::from_le_bytes))
-                .collect(),
+            initial: KeySettings::default(),
+            changes: changes.collect(),
             may_cover_steps: end.is_empty(),
         }
     }
 
-    /// Returns the fingerprint of the settings with which a message was ingested.
-    pub(crate) fn settings_at(&self, seq: u64) -> u64 {
+    /// Returns the settings with which a message was ingested.
+    pub(crate) fn settings_at(&self, seq: u64) -> &KeySettings {
         self.changes
             .iter()
-            .rfind(|[from, _]| *from <= seq)
-            .map_or(0, |[_, settings]| *settings)
+            .rfind(|(from, _)| *from <= seq)
+            .map_or(&self.initial, |(_, settings)| settings)
+    }
+
+    /// Returns the first sequence number of each change, in ascending order.
+    pub(crate) fn changes(&self) -> impl Iterator<Item = u64> {
+        self.changes.iter().map(|(from, _)| *from)
     }
 
     /// Translates the latest fingerprint that 0.5.0 stored, if that release would have stored the same for
     /// the current settings. An upgrade by itself changes no key, and must not hold all of them.
-    pub(crate) fn adopt_released(&mut self, released: u64, settings: u64) {
-        if let Some([_, latest]) = self.changes.last_mut()
+    pub(crate) fn adopt_released(&mut self, released: u64, settings: &KeySettings) {
+        if let Some((_, latest)) = self.changes.last_mut()
             && self.may_cover_steps
-            && *latest == released
+            && latest.fingerprint == released
         {
-            *latest = settings;
+            latest.clone_from(settings);
         }
     }
 
     /// Applies new settings after a backlog, and forgets those that ended before it.
-    pub(crate) fn continue_with(&mut self, settings: u64, backlog: &Range<u64>) {
+    pub(crate) fn continue_with(&mut self, settings: &KeySettings, backlog: &Range<u64>) {
         let begun = self
             .changes
-            .partition_point(|[from, _]| *from <= backlog.start);
+            .partition_point(|(from, _)| *from <= backlog.start);
         self.changes.drain(..begun.saturating_sub(1));
-        self.changes.retain(|[from, _]| *from < backlog.end);
+        self.change_at(backlog.end, settings);
+    }
 
-        if self.settings_at(backlog.end) != settings {
-            self.changes.push([backlog.end, settings]);
+    /// Applies settings from a sequence number on.
+    pub(crate) fn change_at(&mut self, seq: u64, settings: &KeySettings) {
+        self.changes.retain(|(from, _)| *from < seq);
+        if self.settings_at(seq).fingerprint != settings.fingerprint {
+            self.changes.push((seq, settings.clone()));
         }
     }
 
     pub(crate) fn record(&self, scope: &str, batch: &mut Batch) {
-        let name = keys::key_history(scope);
+        if self.changes.is_empty() {
+            batch.unset(&keys::key_history(scope));
+            batch.unset(&keys::source_keys(scope));
+            return;
+        }
+
         let bytes: Vec<u8> = self
             .changes
             .iter()
-            .flatten()
-            .flat_map(|word| word.to_le_bytes())
+            .flat_map(|(from, settings)| [*from, settings.fingerprint])
+            .flat_map(u64::to_le_bytes)
             .chain([0])
             .collect();
-        if self.changes.is_empty() {
-            batch.unset(&name);
-        } else {
-            batch.set(&name, &bytes);
+        batch.set(&keys::key_history(scope), &bytes);
+
+        let known: SettingsByFingerprint = self
+            .changes
+            .iter()
+            .map(|(_, settings)| (settings.fingerprint, settings.sources.clone()))
+            .collect();
+        let json = serde_json::to_vec(&known).expect("the settings are text and numbers");
+        if json.len() <= SETTINGS_BYTES_MAX {
+            batch.set(&keys::source_keys(scope), &json);
         }
     }
 }
@@ -84,17 +123,27 @@ impl KeyHistory {
 mod tests {
     use super::*;
 
+    fn settings(fingerprint: u64) -> KeySettings {
+        KeySettings {
+            fingerprint,
+            ..KeySettings::default()
+        }
+    }
+
     #[test]
     fn i4_only_the_released_fingerprint_of_the_same_settings_is_no_change() {
         for (may_cover_steps, released, before) in [(true, 99, 7), (true, 98, 99), (false, 99, 99)]
         {
             let mut history = KeyHistory {
-                changes: vec![[0, 99]],
+                changes: vec![(0, settings(99))],
                 may_cover_steps,
+                ..KeyHistory::default()
             };
-            history.adopt_released(released, 7);
-            history.continue_with(7, &(3..10));
-            assert_eq!([3, 10].map(|seq| history.settings_at(seq)), [before, 7]);
+            history.adopt_released(released, &settings(7));
+            history.continue_with(&settings(7), &(3..10));
+
+            let found = [3, 10].map(|seq| history.settings_at(seq).fingerprint);
+            assert_eq!(found, [before, 7]);
         }
     }
 }

@@ -41,6 +41,7 @@
 //! | `renamed/{workflow}` | register | the former IDs of sinks, as JSON ([`super::sink_renames`]) |
 //! | `routes/{workflow}` | register | since when the steps before each sink have been the same, as JSON |
 //! | `keying/{workflow}` | register | where the source's key settings changed ([`super::key_history`]) |
+//! | `source-keys/{workflow}` | register | those settings, as JSON |
 //! | `replaying/{workflow}` | register | range of the buffer that may hold undelivered replays |
 //! | `adopted/{workflow}` | register | IDs of the last chunks of dead letters received from former owners |
 //! | `idem/{workflow}` | stream | new idempotency keys ([`crate::ingest::idempotency`]) |
@@ -284,6 +285,10 @@ pub(crate) fn skip(scope: &str, sink: &str) -> String {
 
 pub(crate) fn key_history(scope: &str) -> String {
     format!("keying/{scope}")
+}
+
+pub(crate) fn source_keys(scope: &str) -> String {
+    format!("source-keys/{scope}")
 }
 
 pub(crate) fn waiting(scope: &str) -> String {

@@ -16,7 +16,7 @@ use super::{
 use crate::{
     graph::ENCODE,
     plan::{
-        ConnectorCatalog, DECODE, DeliveryPlan, DocumentSection, SinkPlan, SourcePlan,
+        ConnectorCatalog, DECODE, DeliveryPlan, DocumentSection, SinkPlan, SourceKey, SourcePlan,
         ValidationReport, escape, is_empty,
     },
 };
@@ -51,8 +51,8 @@ pub(super) struct ConnectorSettings {
     /// `decode` or `encode`, as the connector's step stores it.
     pub(super) format: Map<String, Value>,
     pub(super) stops_at_oversized: Option<bool>,
-    /// A fingerprint of a source's [`KEY_SETTINGS`].
-    pub(super) key_settings: u64,
+    /// Where a source finds a message's key, with a fingerprint of those settings.
+    pub(super) key: Option<(SourceKey, u64)>,
     /// Whether a source [reads one node's own files or input](reads_local_input).
     pub(super) is_local: bool,
     pub(super) ignores_table_events: Option<bool>,
@@ -89,7 +89,7 @@ impl ConnectorSettings {
                 report,
             ),
             stops_at_oversized: None,
-            key_settings: 0,
+            key: None,
             is_local: false,
             ignores_table_events: section.one_of(
                 "on_table_event",
@@ -151,7 +151,7 @@ pub(super) fn sources(
         if entry.is_some() {
             prepare_config(&mut fields.config, &schema, edition, &section, report);
         }
-        settings.key_settings = fingerprint_key_settings(&fields.config);
+        settings.key = SourceKey::of(&fields.config);
         let config = Value::Object(fields.config);
         settings.is_local =
             entry.is_some_and(|entry| reads_local_input(entry.spec.locality, &schema, &config));
@@ -192,18 +192,6 @@ pub fn reads_local_input(locality: ConnectorLocality, schema: &Value, config: &V
         || OptionRoles::of(schema)
             .pointers(OptionRole::InputPath)
             .any(|pointer| config.pointer(pointer).is_some_and(|path| !is_empty(path)))
-}
-
-/// The keys of a source's `config` that say what a message's key is.
-const KEY_SETTINGS: [&str; 4] = ["key", "key_field", "key_header", "key_metadata"];
-
-fn fingerprint_key_settings(config: &Map<String, Value>) -> u64 {
-    KEY_SETTINGS
-        .iter()
-        .filter_map(|name| config.get_key_value(*name))
-        .filter(|(_, value)| !is_empty(value))
-        .map(|(name, value)| hermod_sdk::fingerprint(format!("{name}={value}").as_bytes()))
-        .fold(0, u64::wrapping_add)
 }
 
 /// Valid range of a sink's rate limit, in messages per second.

@@ -24,8 +24,9 @@ use crate::{
     ingest::merged_source::{MergedSourceFactory, MergedSourceMember},
     plan::BufferLocation,
     plan::{
-        BufferPlan, ConnectorCatalog, DeliveryPlan, DocumentSection, ExecutionPlan, SinkOptions,
-        SinkPlan, SourcePlan, StepDocument, UnparsedKeys, ValidatedWorkflow, ValidationReport,
+        BufferPlan, ConnectorCatalog, DeliveryPlan, DocumentSection, ExecutionPlan, KeySettings,
+        SinkOptions, SinkPlan, SourcePlan, StepDocument, UnparsedKeys, ValidatedWorkflow,
+        ValidationReport,
     },
 };
 
@@ -198,7 +199,7 @@ fn assemble(
 
     let source = source?;
     settings.options.replicates_source = is_rereadable && trusts_replicas;
-    settings.options.key_settings = key_settings(sources);
+    settings.options.key_settings = key_settings(sources, &steps);
     settings.options.isolates_keys = edition.isolates_keys();
     settings.options.checks = edition.checks();
     settings.options.stops_at_oversized = sources.iter().any(|declared| {
@@ -220,11 +221,21 @@ fn assemble(
     })
 }
 
-fn key_settings(sources: &[DeclaredConnector<SourcePlan>]) -> u64 {
-    sources
-        .iter()
-        .map(|source| source.settings.key_settings)
-        .fold(0, u64::wrapping_add)
+fn key_settings(sources: &[DeclaredConnector<SourcePlan>], steps: &[&StepDocument]) -> KeySettings {
+    let mut settings = KeySettings::default();
+    for source in sources {
+        let Some((key, fingerprint)) = &source.settings.key else {
+            continue;
+        };
+        settings.fingerprint = settings.fingerprint.wrapping_add(*fingerprint);
+
+        for step in steps {
+            if step.kind == "source" && step.ref_id == source.id {
+                settings.sources.insert(step.id.clone(), key.clone());
+            }
+        }
+    }
+    settings
 }
 
 /// Rejects stateful operators that have no durable buffer for their state, or whose ID collides

@@ -15,7 +15,7 @@ use crate::kit::{edge, node};
 
 const AS_IS: &str = ".team = .team";
 
-const SPLIT: &str = ". = map_values(unnest!(.items)) -> |part| { part.items }";
+pub(super) const SPLIT: &str = ". = map_values(unnest!(.items)) -> |part| { part.items }";
 
 pub(super) async fn stop(workflow: &Workflow) {
     workflow.abort();
@@ -120,6 +120,52 @@ fn i4_a_new_shard_key_holds_only_the_values_of_parked_messages() {
     let (service, mut scenario) = parked_team(&[AS_IS]);
     scenario.set("shard_key", "city");
     assert_holds_first(&service, &scenario, ["A", "C"]);
+}
+
+/// Makes the source read its keys from a field, which the test must then give to new messages.
+pub(super) fn set_key_field(scenario: &mut KeyedScenario, field: &str) {
+    scenario.set("shard_key", "key");
+    scenario.set_option("key_settings", hermod_sdk::fingerprint(field.as_bytes()));
+    scenario.set_option("source_keys", json!({"source": {"field": field}}));
+}
+
+#[test]
+fn i4_a_new_key_field_holds_only_the_keys_that_parked_messages_would_get() {
+    let service = KeyedService::new(RequestUnit::Message, 1000);
+    let mut scenario = KeyedScenario::new(&service, 0, 4);
+    scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+    set_key_field(&mut scenario, "team");
+    let by_team = |n, team: &'static str| message(n, team).with_key(team);
+    (scenario.source).add([by_team(0, "A"), by_team(1, "A"), by_team(10, "B")]);
+    service.fail(|numbers| (numbers[0] < 10).then_some(Answered));
+    scenario.run(async |workflow| {
+        until(workflow, || workflow.flows()[0].parked == 2).await;
+        stop(workflow).await;
+    });
+
+    let edits = [
+        ("city", (2, "city A"), (20, "city B")),
+        ("n", (30, "2"), (31, "31")),
+    ];
+    for (parked, (field, held, free)) in (3..).zip(edits) {
+        set_key_field(&mut scenario, field);
+        let messages = [held, free].map(|(n, key)| message(n, "A").with_key(key));
+        scenario.source.add(messages);
+
+        let accepted = scenario.run(async |workflow| {
+            until(workflow, || workflow.flows()[0].parked == parked).await;
+            until(workflow, || workflow.status().buffered == parked).await;
+            stop(workflow).await;
+        });
+        assert_eq!(accepted, [free.0]);
+        assert!(!service.state().requests.concat().contains(&held.0));
+    }
+
+    service.fail(|_| None);
+    let mut accepted =
+        scenario.run(async |workflow| until(workflow, || workflow.status().buffered == 0).await);
+    accepted.retain(|n| *n >= 2);
+    assert_eq!(accepted, [2, 30]);
 }
 
 #[test]

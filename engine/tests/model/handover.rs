@@ -9,7 +9,7 @@ use std::{
 use async_trait::async_trait;
 use hermod_engine::{
     AcknowledgmentLevel, Engine, OwnerFenced, PositionReplica, Workflow, WorkflowPlan,
-    internal::{BacklogKeys, SavedOrders, give_orders},
+    internal::{BacklogKeys, OtherOwners, SavedOrders, give_orders},
 };
 use hermod_sdk::{Message, Position, RequestFailure::Answered, RequestUnit};
 use hermod_testkit::{is_long_run, sweep_seeds};
@@ -17,7 +17,7 @@ use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use tokio::time::sleep;
 
 use super::{
-    edits::{message, set_steps, stop},
+    edits::{message, set_key_field, set_steps, stop},
     limits,
     per_key::{KeyedScenario, UNITS, check_order, until},
     run::{runtime, with_ticking_clock},
@@ -64,9 +64,7 @@ impl PositionReplica for FormerOwner {
     async fn keys_of_previous_owners(&self, _: &str) -> Option<BacklogKeys> {
         let found = self.run().backlog_keys().await;
         let mut keys = self.keys.lock().unwrap();
-        if let Some(found) = found {
-            *keys = Some(found.following(keys.as_ref()));
-        }
+        *keys = found.or(keys.take());
         keys.clone()
     }
 }
@@ -90,14 +88,22 @@ fn scenario(service: &KeyedService, edition: u8) -> KeyedScenario {
     scenario
 }
 
-async fn drain_orphan(engine: &Engine, scenario: &KeyedScenario) -> Workflow {
+async fn drain_orphan(
+    engine: &Engine,
+    scenario: &KeyedScenario,
+    versions: &[WorkflowPlan],
+) -> Workflow {
+    let others = OtherOwners {
+        versions: versions.to_vec(),
+        earlier: None,
+    };
     engine
         .retire_if_fenced("w", "another store", 5)
         .await
         .unwrap();
     let scope = engine.backlogs().remove(0).scope;
     engine
-        .drain_orphaned(scenario.plan.clone(), &scope, 6)
+        .drain_beside(others, scenario.plan.clone(), &scope, 6)
         .await
         .unwrap()
 }
@@ -154,7 +160,7 @@ fn play(seed: u64) {
             .await
             .unwrap();
 
-        *former.run.lock().unwrap() = drain_orphan(&engines[0], &scenario).await;
+        *former.run.lock().unwrap() = drain_orphan(&engines[0], &scenario, &[]).await;
         until(&next, || {
             healthy.iter().all(|n| service.state().accepted.contains(n))
         })
@@ -214,7 +220,9 @@ fn i13_edits_during_a_handover_hold_only_the_keys_that_they_give_to_the_backlog(
             (r#"if .team == "A" { .team = "D" }"#, "D"),
             (r#"if .team == "E" { .team = "A" }"#, "A"),
         ];
+        let mut versions = Vec::new();
         for (round, (step, team)) in (2..).zip(edits) {
+            versions.insert(0, scenario.plan.clone());
             stop(&former.run()).await;
             service.state().in_flight.clear();
             set_steps(&mut scenario, &[step]);
@@ -235,7 +243,7 @@ fn i13_edits_during_a_handover_hold_only_the_keys_that_they_give_to_the_backlog(
             ownership.replica = former.clone();
             let next = engines[1].start_owned(scenario.plan.clone(), ownership);
             let next = next.await.unwrap();
-            *former.run.lock().unwrap() = drain_orphan(&engines[0], &scenario).await;
+            *former.run.lock().unwrap() = drain_orphan(&engines[0], &scenario, &versions).await;
             let has_passed = || service.state().accepted.contains(&(10 * round + 1));
             until(&next, has_passed).await;
             sleep(Duration::from_secs(10)).await;
@@ -244,9 +252,68 @@ fn i13_edits_during_a_handover_hold_only_the_keys_that_they_give_to_the_backlog(
                 assert!(!service.state().accepted.contains(&5));
                 service.fail(|_| None);
                 until(&next, || service.state().accepted.len() == 11).await;
-                assert_eq!(service.state().accepted[7], 0);
+                assert_eq!(service.state().accepted[5], 0);
             }
             stop(&next).await;
         }
+    }));
+}
+
+#[test]
+fn i13_edits_that_a_former_owner_has_missed_hold_only_the_keys_that_they_give_to_its_backlog() {
+    let service = KeyedService::new(RequestUnit::Message, 1000);
+    let mut scenario = KeyedScenario::new(&service, 0, 4);
+    scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+    scenario.set_edition(3);
+    set_key_field(&mut scenario, "team");
+    (scenario.source).add([message(0, "A").with_key("A"), message(1, "B").with_key("B")]);
+    service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
+
+    let next_dir = tempfile::tempdir().unwrap();
+    let logs = [scenario.dir.path(), next_dir.path()].map(open_log);
+    runtime().block_on(with_ticking_clock(async {
+        let engines = (logs.each_ref()).map(|log| limits::engine(log, scenario.limits));
+        let ownership = MemoryCheckpointStore::default().ownership(1, 1);
+        let first = engines[0].start_owned(scenario.plan.clone(), ownership);
+        let first = first.await.unwrap();
+        until(&first, || first.flows()[0].parked == 1).await;
+        first.drain(Duration::from_secs(5)).await;
+        service.state().in_flight.clear();
+
+        let former = Arc::new(FormerOwner::new(first));
+        let source = MemorySource::default();
+        scenario.plan.source = pull_source(&source);
+        let mut versions = Vec::new();
+        let mut next = None;
+        for round in 2..10 {
+            if let Some(earlier) = &next {
+                stop(earlier).await;
+            }
+            let (field, prefix) = [("team", ""), ("city", "city ")][round % 2];
+            set_key_field(&mut scenario, field);
+            set_steps(&mut scenario, &[&format!(".round = {round}")]);
+            versions.insert(0, scenario.plan.clone());
+            let keyed = |n, team| message(n, team).with_key(format!("{prefix}{team}"));
+            source.add([keyed(10 * round, "A"), keyed(10 * round + 1, "B")]);
+
+            let mut ownership = MemoryCheckpointStore::default().ownership(round as u64, 2);
+            ownership.replica = former.clone();
+            let run = engines[1].start_owned(scenario.plan.clone(), ownership);
+            let run = run.await.unwrap();
+            until(&run, || run.status().next == source.count() as u64).await;
+            next = Some(run);
+        }
+
+        let next = next.unwrap();
+        *former.run.lock().unwrap() = drain_orphan(&engines[0], &scenario, &versions).await;
+        let healthy: Vec<usize> = [1].into_iter().chain((21..100).step_by(10)).collect();
+        until(&next, || service.state().accepted.len() >= healthy.len()).await;
+        sleep(Duration::from_secs(10)).await;
+        assert_eq!(service.state().accepted, healthy);
+
+        service.fail(|_| None);
+        until(&next, || service.state().accepted.len() == 18).await;
+        let held: Vec<usize> = [0].into_iter().chain((20..100).step_by(10)).collect();
+        assert_eq!(service.state().accepted[healthy.len()..], held);
     }));
 }

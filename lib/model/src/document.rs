@@ -149,6 +149,16 @@ impl<'a> BundleRef<'a> {
         bundle.get_mut("connections")?.as_array_mut()
     }
 
+    /// Returns a bundle's sources for changing them.
+    pub fn sources_mut(bundle: &mut Value) -> Option<&mut Vec<Value>> {
+        bundle.get_mut("sources")?.as_array_mut()
+    }
+
+    /// Returns a bundle's sinks for changing them.
+    pub fn sinks_mut(bundle: &mut Value) -> Option<&mut Vec<Value>> {
+        bundle.get_mut("sinks")?.as_array_mut()
+    }
+
     /// Replaces a bundle's named connections.
     pub fn set_connections(bundle: &mut Value, connections: Vec<Value>) {
         bundle["connections"] = connections.into();

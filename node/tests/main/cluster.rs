@@ -268,14 +268,16 @@ impl NodeProcessCluster {
 
     /// Changes one top-level key of a stored workflow.
     fn set_workflow_key(&self, index: usize, workflow: &str, key: &str, value: Value) {
-        let (address, path) = (
-            self.running_node(index).address,
-            format!("/api/workflows/{workflow}"),
-        );
-        let mut document = wait_for("the workflow", || {
-            Some(self.get(self.running_node(index), &path)).filter(Value::is_object)
+        let path = format!("/api/workflows/{workflow}");
+        self.edit(index, &path, |document| document[key] = value);
+    }
+
+    fn edit(&self, index: usize, path: &str, change: impl FnOnce(&mut Value)) {
+        let address = self.running_node(index).address;
+        let mut document = wait_for("the document", || {
+            Some(self.get(self.running_node(index), path)).filter(Value::is_object)
         });
-        document[key] = value;
+        change(&mut document);
         let headers = format!(
             "authorization: Bearer {}\r\ncontent-type: application/json\r\nif-match: {}\r\n",
             self.token,
@@ -285,7 +287,7 @@ impl NodeProcessCluster {
         let response = when_store_is_available(|| {
             TestHttpClient::connect(address)
                 .unwrap()
-                .request("PUT", &path, &headers, body.as_bytes())
+                .request("PUT", path, &headers, body.as_bytes())
                 .unwrap()
         });
         assert_eq!(response.status, 200, "{}", text(&response.body));

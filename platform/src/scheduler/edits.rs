@@ -1,9 +1,6 @@
 //! Plans an edit against this node's buffer, with the orders in the store (I16).
 
-use hermod_engine::{
-    WorkflowPlan,
-    internal::{ProposedEdit, SavedOrders, plan_edit},
-};
+use hermod_engine::internal::{ProposedEdit, SavedOrders, plan_edit};
 use hermod_model::{
     document::BundleRef,
     resources::{EditPlan, EditRequest, SavedSinkOrder, SinkOrder},
@@ -14,10 +11,8 @@ use hermod_storage::{
 };
 use serde_json::Value;
 
-use super::plans::build_plan;
-use crate::{
-    cluster_buffer::placement::RequestedBuffer, context::PlatformContext, documents::catalog,
-};
+use super::plans::plan_despite_secrets;
+use crate::{cluster_buffer::placement::RequestedBuffer, context::PlatformContext};
 
 /// Returns what has been ordered along with a workflow's versions up to the given one.
 pub(crate) async fn saved_orders(
@@ -72,12 +67,4 @@ pub(crate) async fn plan_local(
     plan_edit(&context.engine, edit)
         .inspect_err(|error| tracing::warn!(workflow, %error, "cannot plan an edit"))
         .unwrap_or_default()
-}
-
-/// The secrets of a file or a draft may be masked.
-fn plan_despite_secrets(context: &PlatformContext, mut bundle: Value) -> Option<WorkflowPlan> {
-    build_plan(context, bundle.clone()).or_else(|| {
-        catalog::replace_secrets(&mut bundle);
-        build_plan(context, bundle)
-    })
 }

@@ -11,10 +11,15 @@
 //! If newer messages wait behind dead letters with the same key, the record also stays until the
 //! previous owner has passed its dead letters on.
 
-use std::{collections::HashSet, time::Duration};
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
-use hermod_engine::{AcknowledgmentLevel, BufferBacklog, Workflow, internal::BacklogKeys};
+use async_trait::async_trait;
+use hermod_engine::{
+    AcknowledgmentLevel, BufferBacklog, OwnerFenced, PositionReplica, Workflow,
+    internal::{BacklogKeys, OtherOwners},
+};
 use hermod_model::document::WorkflowRef;
+use hermod_sdk::Position;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, ReadConsistency, StoreObject,
     StoreOperation, StoreTransaction, registry::RegistryError,
@@ -24,6 +29,7 @@ use serde_json::{Map, Value, json};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
+use super::plans::plans_since;
 use crate::{
     base::node_id::parse_hex,
     cluster::members::is_member,
@@ -38,6 +44,9 @@ const PREFIX: &str = "handover/";
 const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
+/// How often an owner looks whether the older backlogs are delivered.
+pub(super) const WAIT_INTERVAL: Duration = Duration::from_millis(250);
+
 /// A buffer stream that must be delivered before any newer one of its workflow.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct HandoverRecord {
@@ -51,6 +60,63 @@ pub(super) struct HandoverRecord {
     passes_on_dead_letters: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) keys: Option<BacklogKeys>,
+    /// The version of the workflow that the node was running.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    version: Option<u64>,
+}
+
+/// Lets a backlog that is being drained wait for the older ones, as a next owner does.
+struct EarlierOwners {
+    context: Arc<PlatformContext>,
+    workflow: String,
+}
+
+#[async_trait]
+impl PositionReplica for EarlierOwners {
+    /// The position belongs to the current owner.
+    async fn keep(&self, _: &Position) -> Result<(), OwnerFenced> {
+        Ok(())
+    }
+
+    async fn wait_for_previous_owners(&self, stream: &str) {
+        let older = || older_backlog(&self.context, &self.workflow, stream);
+        while !matches!(older().await, Ok(None)) {
+            sleep(WAIT_INTERVAL).await;
+        }
+    }
+
+    async fn keys_of_previous_owners(&self, stream: &str) -> Option<BacklogKeys> {
+        older_keys(&self.context, &self.workflow, stream).await
+    }
+}
+
+/// Returns what the drain of a backlog must know of the other owners, or `None` if all of its keys must
+/// still wait for older backlogs (I4).
+pub(super) async fn other_owners(
+    context: &Arc<PlatformContext>,
+    backlog: &BufferBacklog,
+) -> Result<Option<OtherOwners>, RegistryError> {
+    let BufferBacklog {
+        workflow, stream, ..
+    } = backlog;
+    let mut others = OtherOwners::default();
+
+    if is_ordered(stream) && older_backlog(context, workflow, stream).await?.is_some() {
+        if older_keys(context, workflow, stream).await.is_none() {
+            return Ok(None);
+        }
+        others.earlier = Some(Arc::new(EarlierOwners {
+            context: context.clone(),
+            workflow: workflow.clone(),
+        }));
+    }
+
+    let mut records = read(context, Some(workflow)).await?.into_iter();
+    let own = records.find(|(_, record)| record.stream == *stream);
+    if let Some(version) = own.and_then(|(_, record)| record.version) {
+        others.versions = plans_since(context, workflow, version).await?;
+    }
+    Ok(Some(others))
 }
 
 /// Returns the key of the marker that declares a stream lost.
@@ -74,7 +140,7 @@ fn first_epoch(stream: &str) -> Option<u64> {
 
 /// Returns whether a stream has a place in the order of its workflow's backlogs. One that holds only
 /// replayed dead letters does not.
-pub(super) fn is_ordered(stream: &str) -> bool {
+fn is_ordered(stream: &str) -> bool {
     first_epoch(stream).is_some()
 }
 
@@ -178,7 +244,6 @@ pub(super) async fn record_keys(context: &PlatformContext, drain: &Workflow, str
     let Some((object, record)) = records.find(|(_, record)| record.stream == stream) else {
         return;
     };
-    let keys = keys.map(|keys| keys.following(record.keys.as_ref()));
     if record.passes_on_dead_letters || keys.is_none() || record.keys == keys {
         return;
     }
@@ -197,11 +262,12 @@ pub(super) async fn record_keys(context: &PlatformContext, drain: &Workflow, str
 pub(super) async fn record_start(
     context: &PlatformContext,
     workflow: &Workflow,
+    version: u64,
     document: &Map<String, Value>,
     lease_lost: &CancellationToken,
 ) -> Result<(), String> {
     let is_awaited = waits_after_crash(document) && is_durable(workflow);
-    update(context, workflow, is_awaited, None, lease_lost).await
+    update(context, workflow, version, is_awaited, None, lease_lost).await
 }
 
 /// Records whether a workflow that has stopped leaves a backlog. Must be called before its lease is
@@ -209,6 +275,7 @@ pub(super) async fn record_start(
 pub(super) async fn record_stop(
     context: &PlatformContext,
     workflow: &Workflow,
+    version: u64,
     lease_lost: &CancellationToken,
 ) {
     let status = workflow.status();
@@ -216,7 +283,7 @@ pub(super) async fn record_stop(
     let is_awaited = (status.buffered > 0 && is_durable(workflow))
         || (has_dead_letters && passes_on_dead_letters(context, workflow));
     let keys = workflow.backlog_keys().await;
-    if let Err(reason) = update(context, workflow, is_awaited, keys, lease_lost).await {
+    if let Err(reason) = update(context, workflow, version, is_awaited, keys, lease_lost).await {
         tracing::warn!(
             workflow = %workflow.id(),
             reason,
@@ -295,6 +362,7 @@ fn is_durable(workflow: &Workflow) -> bool {
 async fn update(
     context: &PlatformContext,
     workflow: &Workflow,
+    version: u64,
     is_awaited: bool,
     keys: Option<BacklogKeys>,
     lease_lost: &CancellationToken,
@@ -324,6 +392,7 @@ async fn update(
             passes_on_dead_letters,
             // A dead letter holds its key too.
             keys: keys.filter(|_| !passes_on_dead_letters),
+            version: Some(version),
         };
         transaction.put(key, ObjectPrecondition::Any, json!(record).to_string())
     } else {

@@ -452,7 +452,8 @@ impl WorkflowWorker {
                 last_status: Some(final_status(&context, &running.workflow)),
             };
             let _permit = limiter.lease().await;
-            handover::record_stop(&context, &running.workflow, &running.lost).await;
+            let version = running.started.revision.version;
+            handover::record_stop(&context, &running.workflow, version, &running.lost).await;
             remote_buffers::record_stop(&context, &running.workflow, &running.lost).await;
             reporter.report_end(&id, inactive).await;
             context.leases.release(&workflow_lease_name(&id)).await;
@@ -634,7 +635,8 @@ impl WorkflowWorker {
         }
         let (context, reporter) = (self.context.clone(), self.reporter.clone());
         self.spawn_task(id.clone(), async move {
-            handover::record_stop(&context, &running.workflow, &running.lost).await;
+            let version = running.started.revision.version;
+            handover::record_stop(&context, &running.workflow, version, &running.lost).await;
             remote_buffers::record_stop(&context, &running.workflow, &running.lost).await;
             if !has_failed {
                 reporter.report_end(&id, inactive).await;

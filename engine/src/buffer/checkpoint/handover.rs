@@ -29,18 +29,17 @@ impl Checkpointer {
         let (_, end) = self.buffer.bounds();
         let last = self.last_checkpoint.lock().await;
 
-        let offer = |keys: &BTreeSet<u64>| {
-            let definitions = terms.offered.iter();
-            definitions.map(|it| (*it, keys.clone())).collect()
-        };
-        let sinks: BTreeMap<String, BTreeMap<u64, BTreeSet<u64>>> = self
+        let sinks: BTreeMap<String, BTreeSet<u64>> = self
             .sinks
             .iter()
             .zip(last.cursors.iter().zip(&last.parked_keys))
             .filter(|(_, (cursor, _))| **cursor >= end)
-            .filter_map(|(sink, (_, keys))| Some((sink.to_string(), offer(keys.as_ref()?))))
+            .filter_map(|(sink, (_, keys))| Some((sink.to_string(), keys.clone()?)))
             .collect();
-        (!sinks.is_empty()).then_some(BacklogKeys { sinks })
+        (!sinks.is_empty()).then(|| BacklogKeys {
+            definitions: terms.offered.clone(),
+            sinks,
+        })
     }
 
     pub(super) async fn wait_for_previous_owners(&self, replica: &dyn PositionReplica) {
@@ -60,7 +59,7 @@ impl Checkpointer {
             {
                 for (index, sink) in self.sinks.iter().enumerate() {
                     if let Some(keys) = earlier.of(sink, &terms.needed) {
-                        self.progress.set_earlier_keys(index, keys);
+                        self.progress.set_earlier_keys(index, keys.clone());
                     }
                 }
             }

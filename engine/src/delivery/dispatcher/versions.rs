@@ -32,8 +32,8 @@ pub(crate) struct GraphVersions {
 }
 
 impl GraphVersions {
-    /// Where a version begins that only the next owner's messages have.
-    pub(crate) const NEXT_OWNER: u64 = u64::MAX;
+    /// Where the versions begin that only the messages of next owners have.
+    pub(crate) const NEXT_OWNER: u64 = 1 << 63;
 
     /// Creates the set from versions in ascending order of their first sequence number.
     pub(crate) fn new(versions: Vec<(u64, Arc<CompiledGraph>)>) -> Self {

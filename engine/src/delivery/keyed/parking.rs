@@ -90,7 +90,7 @@ impl KeyParking {
         keys_max: usize,
     ) -> Self {
         Self {
-            tasks: ParkingTasks::new(delivery.clone(), issuer.clone()),
+            tasks: ParkingTasks::new(delivery.clone(), issuer.edits().clone()),
             unsearched_from: None,
             delivery,
             issuer,
@@ -203,22 +203,18 @@ impl KeyParking {
     /// Queues the keys that earlier runs have parked, and looks for those that edits have moved since.
     pub(super) async fn restore(&mut self, queues: &mut KeyedQueues) -> Result<(), StopReason> {
         let Some(lot) = &self.lot else { return Ok(()) };
-        let mut definitions = BTreeSet::new();
-        for (key, stored) in lot.definitions() {
+        let mut lacks_key = false;
+        for (key, definition) in lot.definitions() {
             queues.restore(key);
             self.drained.push(key);
 
-            let definition = self
-                .issuer
-                .era_of(lot.last_seq(key).unwrap_or(0))
-                .definition;
-            let is_missing = key == KEYLESS
-                && stored == !definition
+            let seq = lot.last_seq(key).unwrap_or(0);
+            lacks_key |= key == KEYLESS
+                && definition == self.issuer.edits().definition_at(seq, true)
                 && self.delivery.ordering.orders_keyless_events();
-            definitions.insert(if is_missing { stored } else { definition });
         }
-        queues.resume(definitions.first().copied().unwrap_or_default());
-        if definitions.len() > 1 {
+        queues.resume(lacks_key);
+        if lacks_key && lot.keys() > 1 {
             queues.fence();
         }
 

@@ -35,7 +35,7 @@ const RUN_KEYS_MAX: usize = 16;
 pub(super) enum QueueBlockage {
     /// All earlier records must be settled first.
     Order,
-    /// The steps were edited, so all earlier records must be settled, or parked and searched.
+    /// The steps or keys were edited, so all earlier records must be settled, or parked and searched.
     Edit,
     /// It may have had the key of parked records before an edit, which a task is checking.
     Check,
@@ -452,10 +452,10 @@ impl KeyedQueues {
         let next = self.held.front().filter(|_| !self.is_empty())?.ticket;
         let is_edited = next.era.version != self.era.version;
 
-        // I4: a barrier waits for all earlier records, and all later ones wait for it. So does a new
-        // definition of the key, and an edit whose effect on the parked keys is unknown.
+        // I4: a barrier waits for all earlier records, and all later ones wait for it. So do events
+        // that lack their key, and an edit whose effect on the parked keys is unknown.
         if self.queues.contains_key(&BARRIERS) != (next.key == BARRIERS)
-            || next.era.definition != self.era.definition
+            || next.era.lacks_key != self.era.lacks_key
             || (is_edited && self.is_fenced)
         {
             Some(QueueBlockage::Order)

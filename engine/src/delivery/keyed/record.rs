@@ -68,10 +68,10 @@ pub(super) enum Trouble {
 /// What a record's key was computed from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct KeyEra {
-    /// Identifies the settings that define the key. Keys of different definitions cannot be compared.
-    pub(super) definition: u64,
-    /// The first sequence number of the graph version. Another version may give a message another key.
+    /// Where the edit begins that accepted it. Another may give a message another key.
     pub(super) version: u64,
+    /// Whether it is an event that lacks its key, and may therefore belong to any (I4).
+    pub(super) lacks_key: bool,
 }
 
 impl QueuedRecord {

@@ -5,49 +5,33 @@ use std::sync::Arc;
 use hermod_sdk::Message;
 use tokio::time::Instant;
 
-use super::record::{Body, KeyEra, QueuedRecord, RecordTicket, Reload, Trouble};
+use super::{
+    edits::KeyEdits,
+    record::{Body, KeyEra, QueuedRecord, RecordTicket, Reload, Trouble},
+};
 use crate::{
     delivery::SinkDelivery,
-    plan::LaneKey,
     storage::{key_history::KeyHistory, settled::RecordId},
 };
 
 pub(super) struct TicketIssuer {
     delivery: Arc<SinkDelivery>,
-    history: KeyHistory,
-    /// The fingerprint of the source's settings in the plan. An orphaned buffer may have no such messages.
-    planned_settings: u64,
+    edits: Arc<KeyEdits>,
     /// Whether order matters, and the sink can accept a later record of a batch without an earlier one.
     may_reorder: bool,
 }
 
 impl TicketIssuer {
-    pub(super) fn new(
-        delivery: Arc<SinkDelivery>,
-        history: KeyHistory,
-        planned_settings: u64,
-    ) -> Self {
+    pub(super) fn new(delivery: Arc<SinkDelivery>, history: KeyHistory) -> Self {
         Self {
             may_reorder: delivery.plan.ordered && delivery.target.factory.spec().partial,
+            edits: Arc::new(KeyEdits::new(delivery.clone(), history)),
             delivery,
-            history,
-            planned_settings,
         }
     }
 
-    pub(super) fn planned_definition(&self) -> u64 {
-        self.delivery.ordering.definition(self.planned_settings)
-    }
-
-    pub(super) fn era_of(&self, seq: u64) -> KeyEra {
-        let ordering = &self.delivery.ordering;
-        let version = self.delivery.steps.versions.for_seq(seq);
-        KeyEra {
-            definition: ordering.definition(self.history.settings_at(seq)),
-            version: version
-                .filter(|_| ordering.lanes != LaneKey::Unordered)
-                .map_or(0, |version| version.from),
-        }
+    pub(super) fn edits(&self) -> &Arc<KeyEdits> {
+        &self.edits
     }
 
     pub(super) fn issue(
@@ -59,11 +43,10 @@ impl TicketIssuer {
         arrived: Instant,
     ) -> QueuedRecord {
         let ordering = &self.delivery.ordering;
-        let mut era = self.era_of(id.seq);
-        if ordering.is_missing(&message) {
-            // I4: it may belong to any key, like a message of another definition.
-            era.definition = !era.definition;
-        }
+        let era = KeyEra {
+            version: self.edits.since(id.seq).next().unwrap_or(0),
+            lacks_key: ordering.is_missing(&message),
+        };
 
         let ticket = RecordTicket {
             id,

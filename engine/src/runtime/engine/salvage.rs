@@ -229,6 +229,7 @@ fn copy_registers(
         keys::key_history,
         keys::level,
         keys::replayed,
+        keys::source_keys,
         keys::store,
     ]
     .into_iter()

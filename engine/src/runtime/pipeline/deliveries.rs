@@ -139,7 +139,6 @@ impl Pipeline {
             requests_max,
             failures: failure_tx.clone(),
             checkpoint: self.checkpoint.clone(),
-            key_settings: plan.options.key_settings,
             key_history: self.key_history.clone(),
             lot: self.parked.get(index).cloned(),
             attempts: self

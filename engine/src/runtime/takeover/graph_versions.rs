@@ -10,7 +10,7 @@ use hermod_wal::{Batch, Log};
 
 use super::{StartError, compile, corrupt};
 use crate::{
-    buffer::{checkpoint::HandoverTerms, former_steps::StoredGraph},
+    buffer::former_steps::StoredGraph,
     delivery::dispatcher::GraphVersions,
     graph::{backlog_obstacle, stateful_kind},
     plan::{ExecutionPlan, GraphDocument},
@@ -106,6 +106,18 @@ impl GraphHistory {
             .retain(|_, graph| previous.replace(graph.clone()).as_ref() != Some(graph));
     }
 
+    /// Returns the steps that a message gets.
+    pub(super) fn steps_at(&self, seq: u64) -> Option<&GraphDocument> {
+        let own = self.versions.range(..=seq).next_back();
+        own.or(self.versions.first_key_value())
+            .map(|(_, graph)| graph)
+    }
+
+    /// Returns the first sequence number of each version.
+    pub(super) fn changes(&self) -> impl Iterator<Item = u64> {
+        self.versions.keys().copied()
+    }
+
     pub(super) fn into_latest(self) -> Option<GraphDocument> {
         self.versions.into_values().next_back()
     }
@@ -128,29 +140,13 @@ impl GraphHistory {
             compiled.push((*from, Arc::new(graph)));
         }
 
-        let handover = self.handover_terms(plan);
-        // I4: an orphaned buffer finds the keys that the next owner's steps would give its messages.
-        if handover.is_some() && self.versions.values().next_back() != Some(&plan.graph) {
-            compiled.push((GraphVersions::NEXT_OWNER, Arc::new(current)));
-        }
-
         let mut versions = GraphVersions::new(compiled);
-        versions.handover = handover;
         for (document, end) in self.versions.values().zip(self.versions.keys().skip(1)) {
             if backlog_obstacle(document, &plan.graph).is_some() {
                 versions.locked_until = *end;
             }
         }
         Ok(versions)
-    }
-
-    fn handover_terms(&self, plan: &ExecutionPlan) -> Option<HandoverTerms> {
-        let definition = |steps: &GraphDocument| plan.handover_definition(steps);
-        let latest = [self.versions.values().next_back()?, &plan.graph];
-        Some(HandoverTerms {
-            needed: (self.versions.values().map(definition)).collect::<Option<_>>()?,
-            offered: latest.into_iter().map(definition).collect::<Option<_>>()?,
-        })
     }
 
     /// Adds the registers to the takeover's write.

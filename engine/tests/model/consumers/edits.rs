@@ -11,7 +11,10 @@ use super::{HIDDEN, SECOND, receive, receive_exactly, scenario, seqs, until_read
 use crate::{
     kit::{edge, node},
     lookups::DoublingLookup,
-    model::per_key::{KeyedScenario, until},
+    model::{
+        edits::set_key_field,
+        per_key::{KeyedScenario, until},
+    },
 };
 
 /// Has consumers hold the keys 0 and 1, and then adds a step and messages with further numbers.
@@ -62,6 +65,29 @@ fn i14_an_edit_holds_only_the_keys_that_it_gives_to_held_messages() {
             assert_eq!(seqs(&receive_exactly(workflow, 1).await), [2]);
         });
     }
+}
+
+#[test]
+fn i14_a_new_key_field_holds_only_the_keys_that_it_gives_to_held_messages() {
+    let mut scenario = scenario(3, 2, |_| ());
+    scenario.limits.parked_keys = 0;
+    let mut held = Vec::new();
+    scenario.run(async |workflow| held = receive_exactly(workflow, 2).await);
+
+    set_key_field(&mut scenario, "missing");
+    let keyless = Message::new("2", "{}");
+    scenario
+        .source
+        .add([keyless, Message::new("3", "{}").with_key("7")]);
+
+    scenario.run(async |workflow| {
+        assert_eq!(seqs(&receive_exactly(workflow, 1).await), [3]);
+        for message in &held {
+            assert!(receive(workflow, 1, HIDDEN, SECOND).await.is_empty());
+            update(workflow, message, None).await.unwrap();
+        }
+        assert_eq!(seqs(&receive_exactly(workflow, 1).await), [2]);
+    });
 }
 
 #[test]

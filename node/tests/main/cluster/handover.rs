@@ -189,7 +189,7 @@ fn i13_next_owner_holds_only_the_key_that_the_former_one_still_has() {
     });
     let mut bundle = webhook_to_file();
     bundle["workflow"]["edition"] = 3.into();
-    bundle["workflow"]["shard_key"] = "customer".into();
+    bundle["sources"][0]["config"]["key_field"] = "customer".into();
     bundle["workflow"]["buffer"] = json!({"type": "file"});
     bundle["sinks"][0] = json!({
         "id": "file", "type": "http", "config": {"url": service.url("/")}, "retry": {"interval_max": "200ms"},
@@ -211,16 +211,24 @@ fn i13_next_owner_holds_only_the_key_that_the_former_one_still_has() {
     send_as("healthy", 3);
     wait_for_all(&[3]);
 
-    // After an edit, the former owner finds its keys anew.
+    // Both former owners rehearse each version that the third one runs.
     let next = cluster.wait_for_owner();
-    let epoch =
-        || cluster.get(cluster.running_node(next), "/api/workflows/orders/status")["epoch"].clone();
-    let before = epoch();
-    cluster.set_workflow_key(next, "orders", "shard_key", "account".into());
-    wait_for("the next run", || epoch().as_u64() > before.as_u64());
-    send(&cluster, &json!({"account": "healthy", "n": 4}).to_string());
-    wait_for_all(&[3, 4]);
+    cluster.post(&format!("/api/workers/{}/drain", NAMES[next]), &json!({}));
+    let last = wait_until_blocked(&cluster, next, owner);
+    let status = || cluster.get(cluster.running_node(last), "/api/workflows/orders/status");
+    for (n, field) in [(4, "account"), (5, "region"), (6, "customer")] {
+        let before = status()["epoch"].as_u64();
+        cluster.edit(last, "/api/sources/hook", |source| {
+            source["config"]["key_field"] = field.into();
+        });
+        wait_for("the next run", || status()["epoch"].as_u64() > before);
+
+        let message =
+            json!({"customer": "healthy", "account": "healthy", "region": "healthy", "n": n});
+        send(&cluster, &message.to_string());
+    }
+    wait_for_all(&[3, 4, 5, 6]);
 
     is_broken.store(false, Ordering::SeqCst);
-    wait_for_all(&[3, 4, 1, 2]);
+    wait_for_all(&[3, 4, 5, 6, 1, 2]);
 }

@@ -18,15 +18,12 @@ use crate::{
     context::PlatformContext,
     scheduler::{
         backlogs,
-        handover::{self, HandoverRecord},
+        handover::{self, HandoverRecord, WAIT_INTERVAL},
     },
 };
 
 /// Interval between counts of the orphaned messages.
 const COUNT_INTERVAL: Duration = Duration::from_secs(2);
-
-/// Interval between checks of whether an older backlog has been delivered.
-const WAIT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Numbers of orphaned messages, by node name.
 type StrandedCounts = BTreeMap<String, u64>;

@@ -8,7 +8,10 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use hermod_engine::{BufferBacklog, Workflow, WorkflowOutcome, internal::give_orders};
+use hermod_engine::{
+    BufferBacklog, Workflow, WorkflowOutcome,
+    internal::{OtherOwners, give_orders},
+};
 use hermod_model::document::{BundleRef, WorkflowRef};
 use hermod_storage::{
     ObjectKind, ReadConsistency,
@@ -57,6 +60,7 @@ struct OrphanDrain {
     stream: String,
     /// The documents that it was started with.
     bundle: Value,
+    version: Option<u64>,
     /// Whether it has known which keys are left, so that the next owner delivers the others.
     has_known_keys: bool,
 }
@@ -64,9 +68,10 @@ struct OrphanDrain {
 impl OrphanDrain {
     /// Returns whether it must start again with these documents. After any edit, the next owner needs to
     /// know which keys the new steps give the messages that are left.
-    fn is_outdated_by(&self, bundle: &Value) -> bool {
+    fn is_outdated_by(&self, bundle: &Value, version: Option<u64>) -> bool {
+        let is_edited = version != self.version || *bundle != self.bundle;
         BundleRef::from(bundle).sinks_section() != BundleRef::from(&self.bundle).sinks_section()
-            || (self.has_known_keys && *bundle != self.bundle)
+            || (self.has_known_keys && is_edited)
     }
 }
 
@@ -147,9 +152,10 @@ impl OrphanDrainer {
                 continue;
             };
             let bundle = registry.bundle_of(&entity.document).await;
+            let version = WorkflowRef::from(&entity.document).version();
             let lost_marker = lost_marker_key(id, &drain.stream);
             let lost_marker = context.local_object(&lost_marker).await;
-            if bundle.is_ok_and(|bundle| drain.is_outdated_by(&bundle))
+            if bundle.is_ok_and(|bundle| drain.is_outdated_by(&bundle, version))
                 || matches!(lost_marker, Ok(Some(_)))
             {
                 drain.workflow.abort();
@@ -197,13 +203,10 @@ impl OrphanDrainer {
         if self.drains.contains_key(&backlog.scope) {
             return;
         }
-        // I4: backlogs are delivered in the order in which they were written.
-        let older =
-            handover::older_backlog(&self.context, &backlog.workflow, &backlog.stream).await;
-        if handover::is_ordered(&backlog.stream) && !matches!(older, Ok(None)) {
+        let Ok(Some(others)) = handover::other_owners(&self.context, &backlog).await else {
             return;
-        }
-        if let Err(reason) = self.start_drain(&backlog).await {
+        };
+        if let Err(reason) = self.start_drain(&backlog, others).await {
             tracing::debug!(
                 workflow = backlog.workflow,
                 stream = backlog.stream,
@@ -215,7 +218,11 @@ impl OrphanDrainer {
         }
     }
 
-    async fn start_drain(&mut self, backlog: &BufferBacklog) -> Result<(), String> {
+    async fn start_drain(
+        &mut self,
+        backlog: &BufferBacklog,
+        others: OtherOwners,
+    ) -> Result<(), String> {
         let context = &self.context;
         let key = lost_marker_key(&backlog.workflow, &backlog.stream);
         let lost_marker = context.store().get(&key, ReadConsistency::Latest).await;
@@ -254,7 +261,7 @@ impl OrphanDrainer {
         let acquired = acquired.ok_or("another process is draining it")?;
         let drain = context
             .engine
-            .drain_orphaned(validated.plan, &backlog.scope, acquired.grant.epoch)
+            .drain_beside(others, validated.plan, &backlog.scope, acquired.grant.epoch)
             .await;
         let workflow = match drain {
             Ok(workflow) => workflow,
@@ -273,6 +280,7 @@ impl OrphanDrainer {
             workflow: workflow.clone(),
             stream: backlog.stream.clone(),
             bundle,
+            version: WorkflowRef::from(&entity.document).version(),
             has_known_keys: false,
         };
         self.drains.insert(backlog.scope.clone(), drain);

@@ -321,10 +321,12 @@ impl WorkflowStarter {
         let starting = self.start_engine(id, plan, ownership, desired);
         let workflow = source_orders::with_order(context, id, starting).await?;
         let first_seq = workflow.status().next;
-        hermod_engine::internal::set_run_version(&workflow, started.revision.version);
+        let version = started.revision.version;
+        hermod_engine::internal::set_run_version(&workflow, version);
         self.warn_of_unknown_keys(id, &unknown_keys);
         self.watch(&workflow, acquired, group_lease);
-        self.record_buffer(&workflow, &encrypted, acquired).await?;
+        self.record_buffer(&workflow, version, &encrypted, acquired)
+            .await?;
         let previous_owner = desired
             .last_owner()
             .filter(|node| *node != context.owner.node);
@@ -398,6 +400,7 @@ impl WorkflowStarter {
     async fn record_buffer(
         &self,
         workflow: &Workflow,
+        version: u64,
         bundle: &Value,
         acquired: &AcquiredLease,
     ) -> Result<(), String> {
@@ -408,7 +411,7 @@ impl WorkflowStarter {
             .cloned()
             .unwrap_or_default();
         let recorded = async {
-            handover::record_start(context, workflow, &document, &acquired.lost).await?;
+            handover::record_start(context, workflow, version, &document, &acquired.lost).await?;
             remote_buffers::record_start(context, workflow).await
         };
         let Err(reason) = recorded.await else {

@@ -1,4 +1,4 @@
-//! Lets the messages after an edit of the steps pass those before it, except for the keys that it moves (I4).
+//! Lets the messages after an edit pass those before it, except for the keys that it moves (I4).
 //!
 //! Otherwise the earlier ones must first be settled or parked, and consumers can hold far more keys
 //! than a sink can park. So the new steps are rehearsed on them, in a task, because lookups can hang.
@@ -18,7 +18,7 @@ use crate::{
     delivery::{
         SinkDelivery,
         keyed::{KeyedDelivery, parking::BufferedMove, record::BARRIERS},
-        reload::{StepOutputs, read_inputs, rehearse},
+        reload::{StepOutputs, read_inputs},
     },
     primitives::stop::StopReason,
     storage::settled::RecordId,
@@ -85,7 +85,7 @@ impl EditComparison {
             let count = CHUNK_MESSAGES >> self.halvings;
             let chunk: Vec<u64> = seqs.take(count).collect();
             if !chunk.is_empty() {
-                return Box::pin(self.start(&keyed.delivery, from, &chunk)).await;
+                return Box::pin(self.start(keyed, from, &chunk)).await;
             }
 
             if keyed.parking.is_searching() {
@@ -146,7 +146,7 @@ impl EditComparison {
 
     async fn start(
         &mut self,
-        delivery: &SinkDelivery,
+        keyed: &mut KeyedDelivery,
         from: u64,
         mut seqs: &[u64],
     ) -> Result<(), StopReason> {
@@ -154,23 +154,23 @@ impl EditComparison {
         let mut inputs: Vec<BufferEntry> = Vec::new();
         let mut bytes: usize = 0;
         while !seqs.is_empty() && bytes < CHUNK_BYTES {
-            let run = read_inputs(&delivery.buffer, seqs).await?;
+            let run = read_inputs(&keyed.delivery.buffer, seqs).await?;
             let Some(last) = run.last() else { break };
             seqs = &seqs[seqs.partition_point(|seq| *seq <= last.seq)..];
             bytes += run.iter().map(|it| it.message.size()).sum::<usize>();
             inputs.extend(run);
         }
 
-        let version = delivery.steps.versions.for_seq(from);
-        let Some((version, last)) = version.zip(inputs.last()) else {
+        let Some(last) = inputs.last() else {
             self.remaining = None;
             return Ok(());
         };
 
         let last_seq = last.seq;
         let started = Instant::now();
-        let outputs = rehearse(delivery.steps.as_if(version), delivery.index, inputs);
+        let edits = keyed.issuer.edits().clone();
         self.rehearsal.spawn(async move {
+            let outputs = edits.rehearse(from, inputs);
             let outputs = timeout(CHUNK_TIMEOUT, outputs).await.ok().transpose()?;
             Ok(outputs.map(|outputs| RehearsedChunk {
                 last_seq,

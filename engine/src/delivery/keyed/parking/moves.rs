@@ -1,6 +1,6 @@
 //! Keeps parked messages ahead of the later ones to which an edit has given the same key (I4).
 //!
-//! A parked message stays in the queue of its old key. The later steps are rehearsed on its input to find
+//! A parked message stays in the queue of its old key. The later edits are rehearsed on its input to find
 //! the keys that they would give it. The queues that share such a key are then served in log order.
 //!
 //! If it has no input, its own steps are rehearsed on the later messages instead.
@@ -17,8 +17,8 @@ use crate::{
     buffer::BufferEntry,
     delivery::{
         SinkDelivery,
-        keyed::{record::BARRIERS, tickets::TicketIssuer},
-        reload::{ParkedEvaluator, rehearse, rehearse_buffered},
+        keyed::{edits::KeyEdits, record::BARRIERS},
+        reload::{ParkedEvaluator, rehearse_buffered},
     },
     plan::LaneKey,
     primitives::stop::StopReason,
@@ -118,7 +118,7 @@ impl KeyMoves {
     pub(super) async fn add(
         &mut self,
         evaluator: ParkedEvaluator<'_>,
-        issuer: &TicketIssuer,
+        edits: &KeyEdits,
         records: &[ParkedRecord],
     ) -> Result<bool, StopReason> {
         let delivery = evaluator.delivery;
@@ -126,7 +126,7 @@ impl KeyMoves {
 
         let redefined: Vec<&ParkedRecord> = records
             .iter()
-            .filter(|record| is_redefined(evaluator, issuer, record))
+            .filter(|record| is_redefined(evaluator, edits, record))
             .collect();
         let evaluated = evaluator.rehearse(&redefined).await?;
         for record in redefined {
@@ -136,8 +136,8 @@ impl KeyMoves {
         }
 
         let cursor = delivery.progress.cursors()[delivery.index];
-        for version in delivery.steps.versions.since(cursor) {
-            let earlier = &records[..records.partition_point(|record| record.seq < version.from)];
+        for edit in edits.since(cursor) {
+            let earlier = &records[..records.partition_point(|record| record.seq < edit)];
             let inputs: Vec<BufferEntry> =
                 earlier.iter().filter_map(BufferEntry::of_parked).collect();
             for record in earlier.iter().filter(|record| record.input.is_none()) {
@@ -150,13 +150,14 @@ impl KeyMoves {
                     .entry(from)
                     .or_default()
                     .insert(record.key, record.seq);
-                is_known &= !is_redefined(evaluator, issuer, record);
+                is_known &= !is_redefined(evaluator, edits, record)
+                    && edits.definition_at(record.seq, false) == edits.definition_at(edit, false);
             }
             if inputs.is_empty() {
                 continue;
             }
 
-            let evaluated = rehearse(delivery.steps.as_if(version), delivery.index, inputs).await?;
+            let evaluated = edits.rehearse(edit, inputs).await?;
             for record in earlier.iter().filter(|record| record.input.is_some()) {
                 let outputs = evaluated.get(&record.seq).map_or(&[][..], Vec::as_slice);
                 let share = if outputs.len() == record.split.len() && !outputs.is_empty() {
@@ -233,30 +234,22 @@ fn merge_last(last_seqs: &mut HashMap<u64, u64>, others: HashMap<u64, u64>) {
 /// had in its place.
 pub(super) fn moved_from(
     evaluator: ParkedEvaluator<'_>,
-    issuer: &TicketIssuer,
+    edits: &KeyEdits,
     record: &ParkedRecord,
 ) -> Option<u64> {
-    let delivery = evaluator.delivery;
-    if matches!(delivery.ordering.lanes, LaneKey::Unordered) {
+    if evaluator.delivery.ordering.lanes == LaneKey::Unordered {
         return None;
     }
-    if is_redefined(evaluator, issuer, record) {
+    if is_redefined(evaluator, edits, record) {
         return Some(0);
     }
 
-    let versions = delivery.steps.versions.since(record.seq).iter();
-    versions
-        .map(|version| version.from)
-        .find(|from| record.seq < *from)
+    edits.since(record.seq).nth(1)
 }
 
 /// Returns whether a record has got other steps or another `shard_key` since it was parked.
-fn is_redefined(
-    evaluator: ParkedEvaluator<'_>,
-    issuer: &TicketIssuer,
-    record: &ParkedRecord,
-) -> bool {
-    let definition = issuer.era_of(record.seq).definition;
+fn is_redefined(evaluator: ParkedEvaluator<'_>, edits: &KeyEdits, record: &ParkedRecord) -> bool {
+    let definition = edits.definition_at(record.seq, false);
     record.backlog_update < evaluator.backlog_update
         || ![definition, !definition].contains(&record.definition)
 }

@@ -6,7 +6,7 @@ use crate::{
     buffer::{BufferEntry, parking::ParkingLot},
     delivery::{
         SinkDelivery,
-        keyed::{fetch::MessageFetch, record::QueuedRecord, window::SplitMessage},
+        keyed::{edits::KeyEdits, fetch::MessageFetch, record::QueuedRecord, window::SplitMessage},
     },
     primitives::stop::StopReason,
     storage::{envelope::MessageEnvelope, parked::ParkedRecord},
@@ -19,6 +19,7 @@ const INPUT_COPIES_BYTES: usize = 256 << 10;
 
 pub(super) struct RecordPacker<'a> {
     pub(super) delivery: &'a SinkDelivery,
+    pub(super) edits: &'a KeyEdits,
     pub(super) lot: &'a ParkingLot,
     /// Whether all nodes can read format 3.
     pub(super) parks_inputs: bool,
@@ -61,7 +62,7 @@ impl RecordPacker<'_> {
                 seq,
                 parts: group.iter().map(|part| part.ticket.id.part).collect(),
                 key: group[0].ticket.key,
-                definition: group[0].ticket.era.definition,
+                definition: self.edits.definition_at(seq, group[0].ticket.era.lacks_key),
                 backlog_update: self.lot.backlog_update(),
                 replay_of: replay.and_then(|replay| replay.origin),
                 input: input.clone(),

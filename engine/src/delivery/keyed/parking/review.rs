@@ -203,7 +203,7 @@ impl KeyParking {
         let keys: BTreeSet<u64> = parked.chain(self.moves.new_keys()).collect();
         let is_known = keys.len() <= HANDOVER_KEYS_MAX
             && self.are_moves_known()
-            && queues.compares_with(self.issuer.planned_definition());
+            && queues.are_keys_comparable();
         self.delivery
             .progress
             .set_parked_keys(self.delivery.index, is_known.then_some(keys));
@@ -290,6 +290,7 @@ impl KeyParking {
             }
             let packer = RecordPacker {
                 delivery: &self.delivery,
+                edits: self.issuer.edits(),
                 lot: self.lot().expect("only a lot has room for keys"),
                 parks_inputs: self.may_write(GatedFormat::ParkedInputs),
             };

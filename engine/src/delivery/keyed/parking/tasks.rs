@@ -20,7 +20,7 @@ use crate::{
     buffer::parking::{ParkedReadError, ParkedStream, ParkingLot},
     delivery::{
         SinkDelivery,
-        keyed::tickets::TicketIssuer,
+        keyed::edits::KeyEdits,
         reload::{ParkedEvaluator, ParkedRun},
     },
     primitives::stop::StopReason,
@@ -37,7 +37,7 @@ const EVALUATIONS_MAX: usize = 16;
 
 pub(super) struct ParkingTasks {
     delivery: Arc<SinkDelivery>,
-    issuer: Arc<TicketIssuer>,
+    edits: Arc<KeyEdits>,
     running: JoinSet<Result<ParkingEvent, StopReason>>,
     /// The keys that wait for a search, each with the first sequence number to rehearse.
     due: HashMap<u64, u64>,
@@ -71,10 +71,10 @@ pub(in crate::delivery::keyed) struct FoundMoves {
 }
 
 impl ParkingTasks {
-    pub(super) fn new(delivery: Arc<SinkDelivery>, issuer: Arc<TicketIssuer>) -> Self {
+    pub(super) fn new(delivery: Arc<SinkDelivery>, edits: Arc<KeyEdits>) -> Self {
         Self {
             delivery,
-            issuer,
+            edits,
             running: JoinSet::new(),
             due: HashMap::new(),
             affected_from: None,
@@ -104,7 +104,7 @@ impl ParkingTasks {
     /// Notes a record that is parked, and with it the later ones of its key, for the next search.
     pub(super) fn add(&mut self, record: &ParkedRecord, lot: &ParkingLot) {
         let evaluator = ParkedEvaluator::new(&self.delivery, lot);
-        if let Some(from) = moved_from(evaluator, &self.issuer, record) {
+        if let Some(from) = moved_from(evaluator, &self.edits, record) {
             self.due.entry(record.key).or_insert(record.seq);
             self.affected_from = Some(self.affected_from.map_or(from, |other| other.min(from)));
         }
@@ -124,7 +124,7 @@ impl ParkingTasks {
             .filter_map(|(key, seq)| Some((lot.stream(key)?, seq)))
             .collect();
         let delivery = self.delivery.clone();
-        let issuer = self.issuer.clone();
+        let edits = self.edits.clone();
         let backlog_update = lot.backlog_update();
         self.is_busy = true;
         self.running.spawn(async move {
@@ -135,7 +135,7 @@ impl ParkingTasks {
             let mut found = FoundMoves::default();
             for (stream, seq) in streams {
                 if !found.has_timed_out {
-                    found.scan(evaluator, &issuer, stream, seq).await?;
+                    found.scan(evaluator, &edits, stream, seq).await?;
                 }
             }
             Ok(ParkingEvent::Searched(found))
@@ -204,7 +204,7 @@ impl FoundMoves {
     async fn scan(
         &mut self,
         evaluator: ParkedEvaluator<'_>,
-        issuer: &TicketIssuer,
+        edits: &KeyEdits,
         (stream, head): (ParkedStream, u64),
         first_seq: u64,
     ) -> Result<(), StopReason> {
@@ -214,10 +214,10 @@ impl FoundMoves {
         let mut position = start.await.map_err(ParkedReadError::from)??;
 
         while let Some((first, records)) = stream.read_from(position, SCAN_LIMIT).await?
-            && moved_from(evaluator, issuer, &records[0]).is_some()
+            && moved_from(evaluator, edits, &records[0]).is_some()
         {
             position = first + records.len() as u64;
-            let added = self.moves.add(evaluator, issuer, &records);
+            let added = self.moves.add(evaluator, edits, &records);
             let Ok(is_known) = timeout(REHEARSAL_TIMEOUT, added).await else {
                 self.has_timed_out = true;
                 break;

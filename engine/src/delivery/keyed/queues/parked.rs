@@ -14,11 +14,11 @@ impl KeyedQueues {
         self.update(key, |queue| queue.tail = Some(Vec::new()));
     }
 
-    /// Sets the definition of the restored keys.
-    pub(in crate::delivery::keyed) fn resume(&mut self, definition: u64) {
+    /// Sets whether the restored records are events that lack their key.
+    pub(in crate::delivery::keyed) fn resume(&mut self, lacks_key: bool) {
         self.era = KeyEra {
-            definition,
             version: u64::MAX,
+            lacks_key,
         };
     }
 
@@ -49,9 +49,9 @@ impl KeyedQueues {
         self.is_fenced
     }
 
-    /// Returns whether new records of this definition can be told from the parked ones by their keys.
-    pub(in crate::delivery::keyed) fn compares_with(&self, definition: u64) -> bool {
-        !self.is_fenced && self.era.definition == definition
+    /// Returns whether new records can be told from the parked ones by their keys.
+    pub(in crate::delivery::keyed) fn are_keys_comparable(&self) -> bool {
+        !self.is_fenced && !self.era.lacks_key
     }
 
     /// Marks a key as parked, and removes its records that are neither on disk nor in a request.
