@@ -12,6 +12,7 @@
 pub(crate) mod attempts;
 pub(crate) mod checkpoint;
 mod file;
+pub(crate) mod former_offsets;
 pub(crate) mod former_steps;
 pub(crate) mod intents;
 pub(crate) mod migration;

@@ -109,6 +109,7 @@ pub use validation::{TestOutcome, WorkflowTestResults, run_tests};
 /// Items that are public only for Hermod's other crates. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::buffer::former_offsets::{FormerOffset, OffsetFinding};
     pub use crate::buffer::orphaned::orphan_scope;
     pub use crate::buffer::ownership::BacklogKeys;
     pub use crate::buffer::tombstone::{WorkflowDeletion, WorkflowTombstone};

@@ -7,6 +7,7 @@ pub(crate) mod cluster_status;
 pub(crate) mod deletion;
 mod discarded_buffers;
 pub(crate) mod edits;
+mod former_offsets;
 pub(crate) mod grpc_sources;
 pub(crate) mod handover;
 pub(crate) mod ordering;

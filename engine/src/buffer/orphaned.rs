@@ -6,6 +6,7 @@
 
 use hermod_wal::{Batch, Log, StreamId};
 
+use super::former_offsets;
 use crate::{
     plan::AcknowledgmentLevel,
     storage::{cursor::StoredCursor, epoch, held, keys, log::stored_number, parked, row_schemas},
@@ -165,6 +166,7 @@ fn replayed_end(log: &Log, scope: &str) -> u64 {
 
 /// Adds to `batch` the changes that orphan or discard a fenced buffer.
 pub(crate) fn retire(log: &Log, workflow: &str, outcome: &FencedBufferOutcome, batch: &mut Batch) {
+    former_offsets::leave_all(log, workflow, batch);
     for (name, _) in log.registers(&keys::positions(workflow)) {
         // The store's position is newer than that of a fenced owner.
         batch.unset(&name);

@@ -15,6 +15,8 @@ use bytes::Bytes;
 use hermod_sdk::{Position, Text};
 use serde::{Deserialize, Serialize};
 
+use super::former_offsets::FormerOffset;
+
 /// The right to run a workflow, derived from a lease in the metadata store.
 #[derive(Clone)]
 pub struct WorkflowOwnership {
@@ -130,6 +132,19 @@ pub trait PositionReplica: Send + Sync + 'static {
     async fn keys_of_previous_owners(&self, stream: &str) -> Option<BacklogKeys> {
         let _ = stream;
         None
+    }
+
+    /// Returns what previous owners have reported of a sink's target (I17). No release promises this.
+    #[doc(hidden)]
+    async fn former_offsets(&self, sink: &str) -> Vec<FormerOffset> {
+        let _ = sink;
+        Vec::new()
+    }
+
+    /// Removes one of those, whose loss is marked. No release promises this.
+    #[doc(hidden)]
+    async fn forget_offset(&self, offset: &FormerOffset) {
+        let _ = offset;
     }
 }
 

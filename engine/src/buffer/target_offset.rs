@@ -11,6 +11,7 @@ use hermod_sdk::{
 };
 use prometheus::IntCounterVec;
 
+use super::former_offsets::{FormerOffset, OffsetFinding};
 use crate::{primitives::mutex::Mutex, tables::losses::TargetCommits};
 
 #[derive(Debug)]
@@ -19,6 +20,8 @@ pub(crate) struct TargetOffset {
     stream: Text,
     fingerprint: u64,
     former_ids: Vec<Text>,
+    /// This node's ID, if it has one.
+    node: Option<u64>,
     state: Mutex<TargetState>,
     commits: IntCounterVec,
     /// The workflow's and the sink's ID.
@@ -31,12 +34,41 @@ struct TargetState {
     lost: Option<Range<u64>>,
     /// That of the target which has confirmed the offset.
     confirmed_fingerprint: u64,
-    /// A hash of where the sink has found its target.
-    location: u64,
-    /// Whether all nodes have the same target. A file's path may name another on each.
-    is_server: bool,
+    /// Where the sink has found its target, if it says so.
+    location: Option<TargetLocation>,
     /// Earlier messages went to another target, before an edit.
     since: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct TargetLocation {
+    hash: u64,
+    /// Whether all nodes have the same target. A file's path may name another on each.
+    is_server: bool,
+}
+
+/// The register of a sink.
+pub(super) struct StoredOffset<'a> {
+    pub(super) next: u64,
+    lost_from: u64,
+    pub(super) fingerprint: u64,
+    pub(super) since: u64,
+    pub(super) stream: &'a str,
+}
+
+impl<'a> StoredOffset<'a> {
+    pub(super) fn decode(register: &'a [u8]) -> Option<Self> {
+        let (numbers, stream) = register.split_first_chunk::<32>()?;
+        let [next, lost_from, fingerprint, since] =
+            std::array::from_fn(|index| u64::from_le_bytes(numbers.as_chunks::<8>().0[index]));
+        Some(Self {
+            next,
+            lost_from,
+            fingerprint,
+            since,
+            stream: str::from_utf8(stream).ok()?,
+        })
+    }
 }
 
 impl TargetOffset {
@@ -45,6 +77,7 @@ impl TargetOffset {
         stream: Text,
         fingerprint: u64,
         former_ids: Vec<Text>,
+        node: Option<u64>,
         commits: IntCounterVec,
         labels: [Text; 2],
     ) -> Self {
@@ -53,11 +86,11 @@ impl TargetOffset {
             stream,
             fingerprint,
             former_ids,
+            node,
             state: Mutex::new(TargetState {
                 lost: None,
                 confirmed_fingerprint: fingerprint,
-                location: 0,
-                is_server: false,
+                location: None,
                 since: 0,
             }),
             commits,
@@ -67,22 +100,17 @@ impl TargetOffset {
 
     /// Continues from a register, unless that is of another buffer.
     pub(crate) fn restore(&self, register: &[u8]) {
-        let Some((numbers, stream)) = register.split_first_chunk::<32>() else {
+        let stored = StoredOffset::decode(register);
+        let Some(stored) = stored.filter(|stored| *stored.stream == *self.stream) else {
             return;
         };
-        if stream != &self.stream.as_bytes()[..] {
-            return;
-        }
 
-        let [next, lost_from, fingerprint, since] =
-            std::array::from_fn(|index| u64::from_le_bytes(numbers.as_chunks::<8>().0[index]));
-        self.watch.reset(next.checked_sub(1));
+        self.watch.reset(stored.next.checked_sub(1));
         *self.state.lock() = TargetState {
-            lost: (lost_from < next).then_some(lost_from..next),
-            confirmed_fingerprint: fingerprint,
-            location: 0,
-            is_server: false,
-            since,
+            lost: (stored.lost_from < stored.next).then_some(stored.lost_from..stored.next),
+            confirmed_fingerprint: stored.fingerprint,
+            location: None,
+            since: stored.since,
         };
     }
 
@@ -106,7 +134,7 @@ impl TargetOffset {
     /// part of what its predecessor has confirmed, as a standby does.
     pub(crate) fn adopt_target(&self) {
         let mut state = self.state.lock();
-        let fingerprint = self.fingerprint ^ state.location;
+        let fingerprint = self.fingerprint ^ state.location.map_or(0, |location| location.hash);
         let is_edited =
             std::mem::replace(&mut state.confirmed_fingerprint, fingerprint) != fingerprint;
         if let Some(loss) = self
@@ -119,20 +147,48 @@ impl TargetOffset {
         }
     }
 
-    /// Sums up the offsets in the target, if it is a SQL server.
+    /// Sums up the offsets in the target, if it can be told from others.
     pub(crate) fn commits(&self, offsets: &[CommittedOffset]) -> Option<TargetCommits> {
-        let state = self.state.lock();
+        let fingerprint = self.state.lock().confirmed_fingerprint;
         let sum = |is_own: bool| {
             let chosen = (offsets.iter()).filter(|it| (it.stream == self.stream) == is_own);
             chosen.map(|offset| offset.last + 1).sum()
         };
-        state.is_server.then(|| TargetCommits {
-            target: state.confirmed_fingerprint,
+        Some(TargetCommits {
+            target: self.identify(fingerprint, self.node)?,
             stream: self.stream.to_string(),
             own: sum(true),
             others: sum(false),
             has_moved: false,
         })
+    }
+
+    /// Returns whether the target has lost what it had committed of a former buffer. Its offsets must have
+    /// been read after the former owner has reported that.
+    pub(crate) fn lacks(&self, former: &FormerOffset, offsets: &[CommittedOffset]) -> bool {
+        let OffsetFinding::Committed {
+            target,
+            node,
+            since,
+            next,
+        } = former.finding
+        else {
+            return true;
+        };
+
+        let fingerprint = self.state.lock().confirmed_fingerprint;
+        let own = self.identify(fingerprint, self.node);
+        let is_same = own.is_some() && own == self.identify(target, node);
+        let row = offsets.iter().find(|it| *it.stream == former.stream);
+        let found = row.map_or(0, |offset| offset.last + 1);
+        // Another target has lost nothing, unless it has a part of these messages, as a standby does.
+        found < next && (is_same || found > since)
+    }
+
+    /// Tells a target of this kind from others, given the node that has opened it.
+    fn identify(&self, fingerprint: u64, node: Option<u64>) -> Option<u64> {
+        let is_server = self.state.lock().location?.is_server;
+        Some(fingerprint ^ if is_server { 0 } else { node? })
     }
 
     /// Returns whether messages from this one on were all meant for the current target.
@@ -166,9 +222,10 @@ impl TargetObserver for TargetOffset {
     }
 
     fn locate(&self, location: &str) {
-        let mut state = self.state.lock();
-        state.location = hermod_sdk::fingerprint(location.as_bytes());
-        state.is_server = !location.is_empty();
+        self.state.lock().location = Some(TargetLocation {
+            hash: hermod_sdk::fingerprint(location.as_bytes()),
+            is_server: !location.is_empty(),
+        });
     }
 
     fn former_ids(&self) -> &[Text] {
@@ -180,5 +237,57 @@ impl TargetObserver for TargetOffset {
         self.commits
             .with_label_values(&[&**workflow, &**sink, path])
             .inc();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use prometheus::Opts;
+
+    use super::*;
+
+    #[test]
+    fn i17_a_former_offset_counts_for_the_same_target_and_for_its_copies() {
+        let server = hermod_sdk::fingerprint(b"db");
+        let file = hermod_sdk::fingerprint(b"");
+        let table = [
+            ("db", server, 2, Some(29), false),
+            ("db", server, 2, Some(28), true),
+            ("db", server, 2, None, true),
+            ("standby", server, 2, Some(10), true),
+            ("earlier", server, 2, Some(9), false),
+            ("new", server, 2, None, false),
+            ("", file, 1, None, true),
+            ("", file, 2, None, false),
+            ("", file, 2, Some(28), true),
+        ];
+
+        for (location, target, node, last, expected) in table {
+            let commits = IntCounterVec::new(Opts::new("commits", "all"), &[]).unwrap();
+            let labels = ["w".into(), "out".into()];
+            let offset = TargetOffset::new("new".into(), 0, Vec::new(), Some(1), commits, labels);
+            offset.locate(location);
+            offset.adopt_target();
+
+            let former = FormerOffset {
+                workflow: "w".to_owned(),
+                sink: "out".to_owned(),
+                stream: "old".to_owned(),
+                finding: OffsetFinding::Committed {
+                    target,
+                    node: Some(node),
+                    since: 10,
+                    next: 30,
+                },
+            };
+            let row = last.map(|last| CommittedOffset {
+                stream: "old".into(),
+                epoch: 1,
+                last,
+                position: None,
+            });
+            let lacks = offset.lacks(&former, row.as_slice());
+            assert_eq!(lacks, expected, "`{location}` {node} {last:?}");
+        }
     }
 }

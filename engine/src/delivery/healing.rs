@@ -10,9 +10,10 @@
 //! | Is recent | Healing, then healed | Goes on afterward |
 //! | Is older | Waiting, until a user heals or accepts it | Waits |
 //!
-//! A state is durable before the sink acts on it. The messages of a former owner's buffer can only be marked.
+//! A state is durable before the sink acts on it. The messages of [former buffers](former_buffers) can only be marked.
 
 mod commit_times;
+mod former_buffers;
 mod repeat;
 
 use std::{mem, ops::Range, time::Duration};
@@ -32,6 +33,7 @@ use crate::{
     tables::losses::LostMessages,
 };
 use commit_times::CommitTimes;
+use former_buffers::FormerBuffers;
 use repeat::{LossSurvey, RepeatEnd, Repetition};
 
 /// How a sink heals its target.
@@ -41,12 +43,21 @@ pub(crate) struct HealingSetup {
     /// The steps that the retained messages had.
     pub(crate) steps: Option<GraphVersions>,
     pub(crate) check_interval_ms: u64,
+    /// Whether another node has the workflow by now, and with it the status.
+    pub(crate) is_orphan: bool,
+}
+
+impl HealingSetup {
+    fn check_interval(&self) -> Duration {
+        Duration::from_millis(self.check_interval_ms)
+    }
 }
 
 pub(super) struct TargetGuard<'a> {
     delivery: &'a SinkDelivery,
     offset: &'a TargetOffset,
     commits: CommitTimes,
+    former: FormerBuffers<'a>,
     checked_at: Instant,
     /// Whether the target has gone back since the offsets were last compared.
     has_gone_back: bool,
@@ -55,8 +66,10 @@ pub(super) struct TargetGuard<'a> {
 impl<'a> TargetGuard<'a> {
     /// Returns `None` unless the sink is transactional.
     pub(super) fn new(delivery: &'a SinkDelivery) -> Option<Self> {
+        let offset = delivery.progress.target(delivery.index)?;
         Some(Self {
-            offset: delivery.progress.target(delivery.index)?,
+            offset,
+            former: FormerBuffers::new(delivery, offset),
             commits: CommitTimes::new(delivery.healing.within_ms.unwrap_or(0)),
             checked_at: Instant::now(),
             has_gone_back: false,
@@ -76,14 +89,12 @@ impl<'a> TargetGuard<'a> {
 
     /// Marks the loss of a former buffer's messages, by the offsets that the sink has just read.
     pub(super) async fn compare_offsets(&mut self, sink: &mut dyn Sink) -> Result<(), StopReason> {
-        let SinkDelivery { id, tables, .. } = self.delivery;
         let has_gone_back = mem::take(&mut self.has_gone_back) || self.delivery.has_target_loss();
-        if let Some(found) = self.offset.commits(sink.committed())
-            && tables.tracker().compare_commits(id, found, has_gone_back)
-        {
+        let found = sink.committed().to_vec();
+        if self.former.compare(&found, has_gone_back).await? {
             self.count_loss();
         }
-        tables.save_marks().await
+        Ok(())
     }
 
     fn count_loss(&self) {
@@ -98,27 +109,25 @@ impl<'a> TargetGuard<'a> {
         sink: &mut dyn Sink,
     ) -> Result<Option<Instant>, StopReason> {
         self.note_time();
-        if self.next_check().is_some_and(|due| due <= Instant::now()) {
+        let has_reports = Box::pin(self.former.fetch_reports()).await;
+        if has_reports || self.next_check().is_some_and(|due| due <= Instant::now()) {
             Box::pin(self.check(sink)).await?;
             Box::pin(self.recover(sink, None)).await?;
         }
-        Ok(self.next_check())
+        let due = self.next_check().into_iter();
+        Ok(due.chain(self.former.next_fetch()).min())
     }
 
     fn next_check(&self) -> Option<Instant> {
         let SinkDelivery { id, tables, .. } = self.delivery;
         if tables.tracker().shares_target(id) {
-            return Some(self.checked_at + self.check_interval());
+            return Some(self.checked_at + self.delivery.healing.check_interval());
         }
 
         let within = Duration::from_millis(self.delivery.healing.within_ms?);
         let latest_commit = self.commits.latest()?;
-        let due = self.checked_at.max(latest_commit) + self.check_interval();
+        let due = self.checked_at.max(latest_commit) + self.delivery.healing.check_interval();
         (due.duration_since(latest_commit) <= within).then_some(due)
-    }
-
-    fn check_interval(&self) -> Duration {
-        Duration::from_millis(self.delivery.healing.check_interval_ms)
     }
 
     /// An outage is no fault while there is nothing to write.
@@ -159,6 +168,7 @@ impl<'a> TargetGuard<'a> {
 
             let lost = self.assess(seqs, &survey);
             if lost.loss.state == TargetLossState::Marked {
+                self.former.report_loss().await?;
                 tracker.give_up_loss(&delivery.id, lost.loss);
             } else {
                 tracker.set_latest_loss(&delivery.id, lost.clone());
@@ -261,7 +271,7 @@ impl<'a> TargetGuard<'a> {
         {
             tokio::select! {
                 _ = controls.changed() => {}
-                () = sleep(self.check_interval()) => {}
+                () = sleep(self.delivery.healing.check_interval()) => {}
                 () = delivery.shutdown.wait_until_drained() => return Ok(false),
             }
             // I16: a skip needs no sink, and gives up everything before it.

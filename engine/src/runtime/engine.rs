@@ -33,6 +33,7 @@ use crate::primitives::{
 };
 use crate::{
     buffer::{
+        former_offsets::{self, FormerOffset},
         intents::IntentDirectory,
         orphaned::{self, BufferBacklog, FencedBufferOutcome},
         ownership::WorkflowOwnership,
@@ -396,8 +397,11 @@ impl Engine {
         if !scope.contains('~') {
             return Ok(());
         }
-        log.write_reserved(|batch| orphaned::remove_buffer(log.log(), scope, batch))
-            .await?;
+        log.write_reserved(|batch| {
+            former_offsets::leave_all(log.log(), scope, batch);
+            orphaned::remove_buffer(log.log(), scope, batch);
+        })
+        .await?;
         Ok(())
     }
 
@@ -419,6 +423,20 @@ impl Engine {
         }
         self.discard_orphaned(scope).await?;
         Ok(true)
+    }
+
+    /// Returns what this node's former buffers knew of their targets, and the current owners may not.
+    #[doc(hidden)]
+    pub fn unreported_offsets(&self) -> Vec<FormerOffset> {
+        let log = self.inner.options.log.as_ref();
+        log.map_or_default(former_offsets::unreported)
+    }
+
+    /// Forgets one of those, which has been reported.
+    #[doc(hidden)]
+    pub async fn forget_offset(&self, offset: &FormerOffset) -> Result<(), StartError> {
+        let log = self.log().ok_or(StartError::NoLog)?;
+        Ok(offset.forget(&log).await?)
     }
 
     /// Blocks replays of a workflow's dead letters until the guard is dropped.

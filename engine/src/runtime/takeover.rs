@@ -91,6 +91,8 @@ pub enum StartError {
 /// The state that an owner acquires when it takes over a workflow.
 pub(crate) struct WorkflowTakeover {
     pub(crate) epoch: u64,
+    /// The ID of the log, if there is one and it could be stored.
+    pub(crate) node: Option<u64>,
     pub(crate) recovered: RecoveredProgress,
     pub(crate) key_history: KeyHistory,
     /// Scope of the buffer's data in the log: the workflow ID, or the name of an orphaned buffer.
@@ -126,6 +128,7 @@ pub(crate) fn in_memory(plan: &ExecutionPlan) -> Result<WorkflowTakeover, StartE
     let epoch = epoch::next(0);
     Ok(WorkflowTakeover {
         epoch,
+        node: None,
         recovered: RecoveredProgress::default(),
         key_history: KeyHistory::default(),
         scope: plan.id.clone(),
@@ -264,6 +267,7 @@ pub(crate) async fn take_over(
     tracing::debug!(workflow = %plan.id, epoch, fresh, end, low, "took over the workflow");
     Ok(WorkflowTakeover {
         epoch,
+        node: node_id(log).await.ok(),
         recovered,
         key_history,
         scope: plan.id.clone(),
@@ -497,6 +501,7 @@ pub(crate) async fn take_over_orphan(
     .await?;
     Ok(WorkflowTakeover {
         epoch,
+        node: node_id(log).await.ok(),
         recovered,
         key_history,
         scope: scope.into(),

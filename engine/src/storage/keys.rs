@@ -57,6 +57,7 @@
 //! | `resend/{workflow}` | register | the latest job that resends retained messages, as JSON |
 //! | `deleted:{workflow}` | register | the tombstone that was applied before the ID was used again, as JSON ([`crate::buffer::tombstone`]) |
 //! | `repeats:{workflow}` | register | without a store, how often the workflow was told to start over, u64 |
+//! | `left:{workflow}:{sink}` | register | what a former buffer knew of a sink's target, until it is reported ([`crate::buffer::former_offsets`]) |
 //! | `node` | register | the node's random ID, u64 |
 //!
 //! Names contain no other `/`, because IDs are validated when a bundle is parsed. The entries of a
@@ -68,6 +69,9 @@ pub(crate) const NODE: &str = "node";
 
 /// Prefix of the registers of all buffers, active or orphaned.
 pub(crate) const BUFFERS: &str = "buffer/";
+
+/// Prefix of the registers with the offsets of former buffers.
+pub(crate) const FORMER_OFFSETS: &str = "left:";
 
 /// The registers that hold a sink's progress in a buffer, given the scope and the sink.
 pub(crate) const SINK_REGISTERS: [fn(&str, &str) -> String; 9] = [
@@ -98,6 +102,12 @@ pub(crate) fn applied_tombstone(workflow: &str) -> String {
 /// The name has no scope, so that the count outlives the workflow's other data.
 pub(crate) fn repeats(workflow: &str) -> String {
     format!("repeats:{workflow}")
+}
+
+/// The name has no scope, so that it stays on this node if the workflow moves to the cluster buffer.
+pub(crate) fn former_offset(workflow: &str, sink: &str, is_loss: bool) -> String {
+    let suffix = if is_loss { ":lost" } else { "" };
+    format!("{FORMER_OFFSETS}{workflow}:{sink}{suffix}")
 }
 
 pub(crate) fn imported(workflow: &str) -> String {

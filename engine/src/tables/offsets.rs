@@ -76,13 +76,16 @@ impl TableTracker {
         losses.commits = Some(found);
 
         if has_lost {
-            let mut loss = TargetLoss::new(TargetLossState::Marked, now_ms());
-            loss.obstacle = Some(HealingObstacle::NotRetained);
-            state.mark_loss(sink, loss);
+            state.mark_former_loss(sink);
         } else if is_changed {
             state.note_newer_commits();
         }
         has_lost
+    }
+
+    /// Marks the loss of a former buffer's messages, which its owner has reported.
+    pub(crate) fn mark_former_loss(&self, sink: &str) {
+        self.state.lock().mark_former_loss(sink);
     }
 
     /// Returns whether a former owner may deliver its backlog to a sink's target at any time.
@@ -127,6 +130,12 @@ impl TableTracker {
 }
 
 impl TrackerState {
+    fn mark_former_loss(&mut self, sink: &str) {
+        let mut loss = TargetLoss::new(TargetLossState::Marked, now_ms());
+        loss.obstacle = Some(HealingObstacle::NotRetained);
+        self.mark_loss(sink, loss);
+    }
+
     /// No sink waits for the save. Unless a crash can change the buffer, it is left to the end of the run.
     fn note_newer_commits(&mut self) {
         if self.may_leave_buffer {

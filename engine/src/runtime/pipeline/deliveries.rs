@@ -185,9 +185,12 @@ impl Pipeline {
 
         SinkDelivery::new(delivery::DeliverySetup {
             healing: HealingSetup {
-                within_ms: plan.options_of(&sink.id).heal_within_ms,
+                // An orphaned buffer has no status in which a loss could wait for a decision.
+                within_ms: (plan.options_of(&sink.id).heal_within_ms)
+                    .filter(|_| !self.is_draining_orphan()),
                 steps: self.healing_steps.get(index).cloned().flatten(),
                 check_interval_ms: self.shared.limits.offset_check_ms,
+                is_orphan: self.is_draining_orphan(),
             },
             index,
             is_keyed: plan.lanes_of(&plan.sinks[index]).is_some(),

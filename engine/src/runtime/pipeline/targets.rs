@@ -35,18 +35,20 @@ pub(super) fn open(
     let is_watched = |sink: &SinkPlan| {
         sink.factory.repeats() == DeliveryGuarantee::Transactional
             && stateful_kind(sink.kind).is_none()
-            && !takeover.is_draining_orphan(plan)
     };
     let open_one = |sink: &SinkPlan| {
         let offset = TargetOffset::new(
             takeover.buffer.stream().clone(),
             fingerprint_target(sink) ^ fingerprint(sink.id.as_bytes()),
             former_ids(&takeover.buffer, &sink.id),
+            takeover.node,
             metrics.sink_commits.clone(),
             [plan.id.clone(), sink.id.clone()],
         );
         if let WorkflowBuffer::File(file) = &takeover.buffer
-            && let Some(register) = file.log().register(&keys::confirmed(&plan.id, &sink.id))
+            && let Some(register) = file
+                .log()
+                .register(&keys::confirmed(&takeover.scope, &sink.id))
         {
             offset.restore(&register);
         }

@@ -1,11 +1,11 @@
 //! A target loses the messages of a file buffer that its workflow has left on another node.
 
-use std::{thread::sleep, time::Duration};
+use std::{fs, process::Command, thread::sleep, time::Duration};
 
 use hermod_testkit::{DatabaseServer as _, PostgresTestServer};
 use serde_json::json;
 
-use super::{NodeProcessCluster, handover::send, next_owner::drain};
+use super::{NAMES, NodeProcessCluster, handover::send, next_owner::drain};
 use crate::{
     documents::webhook_to_file,
     going_back::{BACK_UP, RESTORE, wait_for_rows},
@@ -63,6 +63,65 @@ fn i17_next_owner_marks_the_loss_of_a_former_owners_messages() {
         let third = drain(cluster, second);
         wait_for("the mark", || loss_on(cluster, third) == "marked");
     });
+}
+
+#[test]
+fn i17_former_owner_reports_a_loss_that_its_backlog_would_hide() {
+    with_cluster(|cluster, sql, expect| {
+        let first = cluster.wait_for_owner();
+        sql(BACK_UP);
+        send(cluster, r#"{"n":2}"#);
+        expect("1 2");
+        cluster.post("/api/workflows/orders/sinks/file/pause", &json!({}));
+        wait_for("the sink to be paused", || {
+            cluster.get(cluster.running_node(first), STATUS)["sinks"][0]["paused"] == true
+        });
+        send(cluster, r#"{"n":3}"#);
+
+        // The next owner opens its sink only after the offset has passed the lost message.
+        let second = drain(cluster, first);
+        sql(RESTORE);
+        cluster.post("/api/workflows/orders/sinks/file/resume", &json!({}));
+        expect("1 3");
+        wait_for("the mark", || loss_on(cluster, second) == "marked");
+    });
+}
+
+#[test]
+fn i17_loss_of_a_nodes_own_sqlite_file_is_marked_when_the_workflow_returns() {
+    let cluster = NodeProcessCluster::start();
+    let mut bundle = webhook_to_file();
+    bundle["workflow"]["buffer"] = json!({"type": "file"});
+    let config = json!({"path": "out.db", "table": "events"});
+    bundle["sinks"][0] = json!({"id": "file", "type": "sqlite", "config": config});
+    cluster.post("/api/workflows/import", &bundle);
+    cluster.post("/api/workflows/orders/start", &json!({}));
+
+    let write_on = |node: usize| {
+        send(&cluster, "{}");
+        wait_for("the row", || {
+            let mut count = Command::new("sqlite3");
+            count.current_dir(cluster.node_dir(node));
+            count.args(["-readonly", "out.db", "SELECT count(*) FROM events"]);
+            count.output().unwrap().stdout == b"1\n"
+        });
+    };
+    let first = cluster.wait_for_owner();
+    write_on(first);
+    let second = drain(&cluster, first);
+    write_on(second);
+    assert!(loss_on(&cluster, second).is_null());
+
+    for suffix in ["", "-wal", "-shm"] {
+        drop(fs::remove_file(
+            cluster.node_dir(first).join(format!("out.db{suffix}")),
+        ));
+    }
+    let third = drain(&cluster, second);
+    cluster.post(&format!("/api/workers/{}/resume", NAMES[first]), &json!({}));
+    drain(&cluster, third);
+    wait_for("the mark", || loss_on(&cluster, first) == "marked");
+    cluster.finish();
 }
 
 #[test]

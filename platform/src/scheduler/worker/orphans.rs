@@ -26,6 +26,7 @@ use crate::{
     context::PlatformContext,
     documents::catalog,
     scheduler::{
+        former_offsets,
         handover::{self, drain_lease, lost_marker_key},
         rotation,
     },
@@ -126,6 +127,7 @@ impl OrphanDrainer {
         let idle = idle.filter(|workflow| !active.contains(workflow));
         self.orphan_superseded(idle.collect(), now + CHECK_TIME_MAX)
             .await;
+        former_offsets::report_all(&self.context).await;
         self.refresh_drains().await;
         let Ok(awaited) = handover::release_delivered(&self.context, active).await else {
             return;
@@ -360,6 +362,7 @@ impl OrphanDrainer {
         while let Some(outcome) = self.tasks.join_next().await {
             self.on_drain_ended(outcome).await;
         }
+        former_offsets::report_all(&self.context).await;
         if let Err(error) = handover::release_delivered(&self.context, &idle).await {
             tracing::warn!(%error, "cannot record which backlogs were delivered");
         }

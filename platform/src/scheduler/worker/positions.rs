@@ -8,7 +8,10 @@ use std::{
 use async_trait::async_trait;
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
-use hermod_engine::{OwnerFenced, PositionReplica, internal::BacklogKeys};
+use hermod_engine::{
+    OwnerFenced, PositionReplica,
+    internal::{BacklogKeys, FormerOffset},
+};
 use hermod_replication::BufferGroup;
 use hermod_sdk::{Position, SourceOpener};
 use hermod_storage::{
@@ -24,7 +27,7 @@ use crate::{
     cluster::checkpoint::StoredSourceCheckpoint,
     context::{PlatformContext, workflow_lease_name},
     documents::compatibility::CONNECTORS,
-    scheduler::{handover, stored_tables},
+    scheduler::{former_offsets, handover, stored_tables},
 };
 
 /// Maximum bytes of operator state per submission. The first checkpoint may exceed it.
@@ -227,6 +230,14 @@ impl PositionReplica for StoreReplica {
 
     async fn keys_of_previous_owners(&self, stream: &str) -> Option<BacklogKeys> {
         handover::older_keys(&self.context, &self.workflow, stream).await
+    }
+
+    async fn former_offsets(&self, sink: &str) -> Vec<FormerOffset> {
+        former_offsets::read(&self.context, &self.workflow, sink).await
+    }
+
+    async fn forget_offset(&self, offset: &FormerOffset) {
+        former_offsets::forget(&self.context, offset).await;
     }
 
     async fn wait_for_previous_owners(&self, stream: &str) {

@@ -1,0 +1,112 @@
+//! Passes what former owners knew of a workflow's targets on to its owner, through the store (I17).
+
+use std::time::Duration;
+
+use hermod_engine::internal::{FormerOffset, OffsetFinding};
+use hermod_storage::{
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreObject, StoreTransaction,
+    registry::RegistryError,
+};
+use serde_json::json;
+use tokio::time::timeout;
+
+use crate::context::PlatformContext;
+
+/// I9: how many former buffers a sink is compared with. A restore takes the latest commits first.
+const REPORTS_MAX: usize = 16;
+
+/// How long a sink or the worker's loop waits for the store. Both try again later.
+const STORE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// As checkpoints, the reports are deleted with their workflow. No source ID contains a `/`.
+fn prefix(workflow: &str, sink: &str) -> String {
+    format!("{workflow}/former/{sink}/")
+}
+
+fn key(offset: &FormerOffset) -> ObjectKey {
+    let prefix = prefix(&offset.workflow, &offset.sink);
+    let instance = offset.stream.rsplit('/').next().unwrap_or_default();
+    let id = match offset.finding {
+        OffsetFinding::Committed { .. } => format!("{prefix}{instance}"),
+        OffsetFinding::Lost => format!("{prefix}lost"),
+    };
+    ObjectKey::new(ObjectKind::Checkpoint, id)
+}
+
+/// Moves the offsets that this node's former buffers have left into the store.
+pub(super) async fn report_all(context: &PlatformContext) {
+    let reports = async {
+        for offset in context.engine.unreported_offsets() {
+            if let Err(error) = report(context, &offset).await {
+                let workflow = offset.workflow;
+                return tracing::debug!(workflow, %error, "cannot report a former buffer's offset yet");
+            }
+            if let Err(error) = context.engine.forget_offset(&offset).await {
+                return tracing::debug!(%error, "cannot remove a reported offset yet");
+            }
+        }
+    };
+    drop(timeout(STORE_TIMEOUT, reports).await);
+}
+
+async fn report(context: &PlatformContext, offset: &FormerOffset) -> Result<(), RegistryError> {
+    let registry = context.registry();
+    let workflow = registry.latest(ObjectKind::Workflow, &offset.workflow);
+    if workflow.await?.is_none() {
+        return Ok(());
+    }
+
+    let key = key(offset);
+    let mut others = list(context, &offset.workflow, &offset.sink).await?;
+    others.retain(|(object, other)| object.key != key && other.finding != OffsetFinding::Lost);
+    others.sort_by_key(|(object, _)| object.version);
+
+    let document = json!(offset).to_string();
+    let mut transaction = StoreTransaction::new().put(key, ObjectPrecondition::Any, document);
+    for (object, _) in others.into_iter().rev().skip(REPORTS_MAX - 1) {
+        transaction = transaction.delete(object.key, ObjectPrecondition::Any);
+    }
+    registry.commit(transaction).await.map(drop)
+}
+
+/// Returns the reports of a sink's target, or none if the store does not answer.
+pub(super) async fn read(
+    context: &PlatformContext,
+    workflow: &str,
+    sink: &str,
+) -> Vec<FormerOffset> {
+    let listed = timeout(STORE_TIMEOUT, list(context, workflow, sink)).await;
+    let reports = listed.ok().and_then(Result::ok).unwrap_or_default();
+    reports.into_iter().map(|(_, offset)| offset).collect()
+}
+
+/// Removes a report whose loss is marked. If that fails, it is marked once more.
+pub(super) async fn forget(context: &PlatformContext, offset: &FormerOffset) {
+    let removal = async {
+        let mut reports = list(context, &offset.workflow, &offset.sink).await?;
+        let Some((object, _)) = reports.extract_if(.., |(_, it)| it == offset).next() else {
+            return Ok(());
+        };
+        let unchanged = ObjectPrecondition::Version(object.version);
+        let transaction = StoreTransaction::new().delete(object.key, unchanged);
+        context.registry().commit(transaction).await.map(drop)
+    };
+    drop(timeout(STORE_TIMEOUT, removal).await);
+}
+
+async fn list(
+    context: &PlatformContext,
+    workflow: &str,
+    sink: &str,
+) -> Result<Vec<(StoreObject, FormerOffset)>, RegistryError> {
+    let prefix = prefix(workflow, sink);
+    let objects = context
+        .registry()
+        .list_by_prefix(ObjectKind::Checkpoint, &prefix, ReadConsistency::Local)
+        .await?;
+    let reports = objects.into_iter().filter_map(|object| {
+        let offset = serde_json::from_slice(&object.document).ok()?;
+        Some((object, offset))
+    });
+    Ok(reports.collect())
+}
