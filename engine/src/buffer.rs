@@ -7,14 +7,17 @@
 //!
 //! [`progress`] tracks how far each sink has come, [`checkpoint`] persists that and trims the
 //! buffer, and [`ownership`] and [`orphaned`] cover a workflow that moves between nodes. [`intents`]
-//! keeps what sinks have begun to write since the last checkpoint.
+//! keeps what sinks have begun to write since the last checkpoint. [`compaction`] frees what a queue has
+//! finished ahead of its cursor.
 
 pub(crate) mod attempts;
 pub(crate) mod checkpoint;
+pub(crate) mod compaction;
 mod file;
 pub(crate) mod former_offsets;
 pub(crate) mod former_steps;
 pub(crate) mod intents;
+pub(crate) mod kept;
 pub(crate) mod migration;
 pub(crate) mod orphaned;
 pub(crate) mod outcomes;
@@ -189,6 +192,21 @@ impl WorkflowBuffer {
             ))),
         }
     }
+
+    /// Like [`Self::reader`], but also finds the messages that compaction has kept. It leaves out those that
+    /// all sinks have finished, or returns the last of them as a message for no sink.
+    pub(crate) fn backlog_reader(
+        &self,
+        from: u64,
+        block_filter: Option<BlockFilter>,
+    ) -> BufferReader {
+        match (self, self.reader(from, block_filter)) {
+            (Self::File(file), BufferReader::File(reader)) => {
+                BufferReader::File(Box::new(reader.with_kept(file.kept().clone())))
+            }
+            (_, reader) => reader,
+        }
+    }
 }
 
 /// Reads a buffer in order.
@@ -198,6 +216,13 @@ pub(crate) enum BufferReader {
 }
 
 impl BufferReader {
+    /// Makes a read that leaves out messages end before a sequence number, as far as that lies ahead.
+    pub(crate) fn stop_before(&mut self, seq: u64) {
+        if let Self::File(reader) = self {
+            reader.stop_before(seq);
+        }
+    }
+
     /// Waits for at least one message and returns what is available, up to the limit. Corrupt
     /// ranges are reported (I6).
     ///

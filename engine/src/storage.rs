@@ -10,6 +10,7 @@ pub(crate) mod envelope;
 pub(crate) mod epoch;
 pub(crate) mod failure_clocks;
 pub(crate) mod held;
+pub(crate) mod kept;
 pub(crate) mod key_history;
 pub(crate) mod keys;
 pub(crate) mod log;

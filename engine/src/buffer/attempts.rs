@@ -22,6 +22,8 @@ const READ_LIMIT: LogReadLimit = LogReadLimit {
 pub(crate) struct StoredAttempts {
     pub(crate) states: BTreeMap<RecordId, ReceiveState>,
     pub(crate) journal: Option<JournalStream>,
+    /// What the queue had finished of the messages that compaction has kept. It is never forgotten.
+    pub(crate) finished: SettledRanges,
     /// From where on the journal has ranges that this run does not count as settled.
     forgotten: Option<u64>,
 }

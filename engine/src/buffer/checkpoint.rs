@@ -267,6 +267,18 @@ impl Checkpointer {
         Ok(())
     }
 
+    /// Returns up to where `keep` lets finished messages go, if all below `end` were finished.
+    pub(super) async fn end_of_unretained(&self, end: u64) -> u64 {
+        match &self.retention {
+            Some(retention) => {
+                retention
+                    .first_retained_at(end, self.progress.first_lost())
+                    .await
+            }
+            None => end,
+        }
+    }
+
     /// Records a position that arrived without messages, after all sequence numbers below `next`.
     pub(crate) fn record_idle_position(&self, next: u64, position: &Position) {
         self.progress.record_position(next, position);

@@ -13,6 +13,7 @@ use std::{
 use hermod_sdk::{Message, Position, Text};
 use hermod_wal::{AppendTicket, Batch, LogReadLimit, ReadVisibility, Seq, StreamId};
 
+use super::kept::KeptMessages;
 use crate::{
     primitives::mutex::Mutex,
     storage::{
@@ -34,6 +35,7 @@ pub(crate) struct FileBuffer {
     stream: StreamId,
     row_schemas: Arc<BufferRowSchemas>,
     renames: Arc<SinkRenames>,
+    kept: Arc<KeptMessages>,
     // 0 until the first message arrives.
     newest_ms: AtomicI64,
     /// The replays among the parked records that are being delivered, which the stream may no longer
@@ -47,6 +49,7 @@ impl FileBuffer {
         let workflow = keys::scope_of(&name).unwrap_or_default();
         Self {
             renames: Arc::new(SinkRenames::read(log.log(), workflow)),
+            kept: Arc::new(KeptMessages::new(log.clone(), name.clone(), stream)),
             log,
             name,
             stream,
@@ -58,6 +61,18 @@ impl FileBuffer {
 
     pub(crate) fn renames(&self) -> &SinkRenames {
         &self.renames
+    }
+
+    pub(crate) fn kept(&self) -> &Arc<KeptMessages> {
+        &self.kept
+    }
+
+    /// Returns how much of its quota the workflow uses, with 1 for all.
+    pub(crate) fn quota_share(&self) -> f64 {
+        let usage = self.log().quota_usage(self.stream);
+        usage.map_or(0.0, |usage| {
+            usage.used_bytes as f64 / usage.limit_bytes.max(1) as f64
+        })
     }
 
     pub(crate) fn name(&self) -> &Text {
@@ -193,7 +208,10 @@ impl FileBuffer {
         let log = self.log.log();
         // The buffer reader has already reported any unreadable record.
         let record = log.read(self.stream, Seq(seq), one_record, ReadVisibility::Durable);
-        let record = record.ok()?.pop()?;
+        let Ok(mut records) = record else {
+            return self.kept.replay_of(seq);
+        };
+        let record = records.pop()?;
         let find_schema = |id| self.row_schemas.find(id);
         envelope::decode(&record.payload, &find_schema)
             .ok()?

@@ -9,7 +9,9 @@ use hermod_wal::{Batch, Log, StreamId};
 use super::former_offsets;
 use crate::{
     plan::AcknowledgmentLevel,
-    storage::{cursor::StoredCursor, epoch, held, keys, log::stored_number, parked, row_schemas},
+    storage::{
+        cursor::StoredCursor, epoch, held, kept, keys, log::stored_number, parked, row_schemas,
+    },
 };
 
 /// A buffer stream, either active or orphaned.
@@ -54,6 +56,7 @@ pub(crate) fn backlogs(log: &Log) -> Vec<BufferBacklog> {
 pub(crate) fn backlog(log: &Log, scope: &str) -> Option<BufferBacklog> {
     let (stream, id) = stream_of(log, scope)?;
     let bounds = log.bounds(id)?;
+    let first = kept::lowest_cursor(log, &stream, bounds.first.0);
     let prefix = keys::cursors(scope);
     let cursors = log
         .registers(&prefix)
@@ -62,12 +65,7 @@ pub(crate) fn backlog(log: &Log, scope: &str) -> Option<BufferBacklog> {
             let cursor =
                 StoredCursor::from_bytes(&bytes).filter(|cursor| *cursor.stream == *stream)?;
             let parked = parked::oldest(log, scope, name.strip_prefix(&prefix)?);
-            Some(
-                cursor
-                    .next
-                    .max(bounds.first.0)
-                    .min(parked.unwrap_or(u64::MAX)),
-            )
+            Some(cursor.next.max(first).min(parked.unwrap_or(u64::MAX)))
         });
     let cursor = cursors.min().unwrap_or(bounds.first.0);
     Some(BufferBacklog {

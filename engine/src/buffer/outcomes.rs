@@ -55,7 +55,7 @@ struct LedgerState {
 impl OutcomeLedger {
     /// Opens the ledger for a new run.
     pub(crate) fn open(plan: &ExecutionPlan, scope: &str, buffer: &WorkflowBuffer) -> Self {
-        let (_, end) = buffer.bounds();
+        let (first, end) = buffer.bounds();
         let mut ledger = match buffer {
             WorkflowBuffer::File(file) if *plan.id == *scope => Self {
                 is_stored: plan.options.retention.is_some(),
@@ -68,6 +68,10 @@ impl OutcomeLedger {
 
         let mut state = ledger.state.lock();
         state.entries.set_limits(plan.sinks.len(), ledger.is_stored);
+        if matches!(buffer, WorkflowBuffer::File(file) if file.kept().moves() > 0) {
+            // The messages that compaction has dropped would look like filtered ones.
+            state.entries.known_from = state.entries.known_from.max(first);
+        }
         let previous = state
             .runs
             .last_mut()

@@ -361,6 +361,15 @@ impl DeliveryProgress {
         access(&mut self.state.lock().sinks[sink].settled)
     }
 
+    /// Returns each sink's cursor with what it has settled ahead of that.
+    pub(super) fn settled_by_sink(&self) -> Vec<(u64, SettledRanges)> {
+        let state = self.state.lock();
+        let sinks = state.sinks.iter();
+        sinks
+            .map(|sink| (sink.cursor, sink.settled.clone()))
+            .collect()
+    }
+
     /// Returns what a checkpoint stores. `encode_settled` is given a sink's ranges and its cursor.
     pub(super) fn snapshot(
         &self,

@@ -26,7 +26,7 @@ use crate::{
 const UTILIZATION_MAX: f64 = 0.9;
 
 /// A disk with this much free space is not short of it, however large and full it is.
-const AMPLE_FREE_BYTES: u64 = 8 << 30;
+pub(super) const AMPLE_FREE_BYTES: u64 = 8 << 30;
 
 /// Interval between retention checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -64,14 +64,19 @@ impl BufferRetention {
         if !self.is_due() {
             return self.first.load(Relaxed).min(low);
         }
+        let first = self.first_retained_at(low, lost).await;
+        self.first.fetch_max(first, Relaxed);
+        self.first.load(Relaxed).min(low)
+    }
+
+    /// The same, but checks at once and remembers nothing.
+    pub(super) async fn first_retained_at(self: &Arc<Self>, low: u64, lost: Option<u64>) -> u64 {
         let retention = self.clone();
         // This reads from disk.
         let first =
             tokio::task::spawn_blocking(move || retention.compute_first_retained(low, lost)).await;
         // If the check did not finish, for example during shutdown, evict nothing.
-        let first = first.unwrap_or_default().min(low);
-        self.first.fetch_max(first, Relaxed);
-        self.first.load(Relaxed).min(low)
+        first.unwrap_or_default().min(low)
     }
 
     fn is_due(&self) -> bool {

@@ -5,7 +5,7 @@ use std::fmt;
 use hermod_wal::{AppendError, Log, LogWriteState, StreamId};
 
 use super::WorkflowBuffer;
-use crate::storage::parked;
+use crate::storage::{kept, parked};
 
 /// The resource that has no capacity for new messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +70,7 @@ impl CapacityShortage {
     }
 }
 
-/// Returns whether a buffer and its parked records exceed a size.
+/// Returns whether a buffer with its parked and kept messages exceeds a size.
 fn has_backlog_above(log: &Log, buffer: StreamId, bytes: u64) -> bool {
     let Some(rest) = bytes.checked_sub(log.stream_bytes(buffer).unwrap_or(0)) else {
         return true;
@@ -80,7 +80,8 @@ fn has_backlog_above(log: &Log, buffer: StreamId, bytes: u64) -> bool {
     let parked = streams
         .iter()
         .filter(|stream| stream.id == buffer)
-        .flat_map(|stream| parked::streams(log, &stream.name));
+        .flat_map(|stream| [parked::streams, kept::streams].map(|find| find(log, &stream.name)))
+        .flatten();
     parked.map(|stream| stream.bytes).sum::<u64>() > rest
 }
 

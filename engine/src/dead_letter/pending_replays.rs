@@ -5,18 +5,20 @@
 
 use std::ops::Range;
 
+use bytes::Bytes;
 use hermod_sdk::Message;
 use hermod_wal::{Batch, Log, LogReadError, LogReadLimit, Seq};
 
 use super::DeadLetterQueue;
 use crate::{
     buffer::{
+        kept::scan,
         orphaned,
         parking::{ParkedReadError, ParkedStream},
     },
     storage::{
         envelope::{self, MessageEnvelope, ReplayOf, ReplayTarget},
-        keys, parked,
+        kept, keys, parked,
         sink_renames::{SinkRenames, readdress},
     },
 };
@@ -96,6 +98,29 @@ impl DeadLetterQueue {
             }
         }
 
+        let mut visit_stored = |seq: u64, bytes: &Bytes| {
+            // A replay carries its row schema, so it needs no lookup.
+            if let Ok(MessageEnvelope {
+                mut message,
+                replay: Some(mut replay),
+            }) = envelope::decode(bytes, &|_| None)
+                && let Some(origin) = replay.origin
+            {
+                readdress(replay.target.sinks_mut(), &mut message, |id| {
+                    renames.of_replay(id, &name, seq)
+                });
+                visit(origin, seq, &replay.target, &message);
+            }
+        };
+        for info in kept::streams(log, &name) {
+            scan(log, &info, |record| {
+                if let Some(record) = record.filter(|record| range.contains(&record.seq)) {
+                    visit_stored(record.seq, &record.envelope);
+                }
+                Ok(())
+            })?;
+        }
+
         let mut reader = log.reader(stream, Seq(range.start));
         while reader.position().0 < range.end {
             let records = match reader.read(READ_LIMIT) {
@@ -109,18 +134,7 @@ impl DeadLetterQueue {
                 Err(error) => return Err(error.into()),
             };
             for record in records {
-                // A replay carries its row schema, so it needs no lookup.
-                if let Ok(MessageEnvelope {
-                    mut message,
-                    replay: Some(mut replay),
-                }) = envelope::decode(&record.payload, &|_| None)
-                    && let Some(origin) = replay.origin
-                {
-                    readdress(replay.target.sinks_mut(), &mut message, |id| {
-                        renames.of_replay(id, &name, record.seq.0)
-                    });
-                    visit(origin, record.seq.0, &replay.target, &message);
-                }
+                visit_stored(record.seq.0, &record.payload);
             }
         }
         Ok(())

@@ -102,7 +102,8 @@ pub(super) async fn read_inputs(
         messages: (run[run.len() - 1] - run[0]) as usize + 1,
         bytes: 1 << 20,
     };
-    let BufferRead::Entries(mut entries) = buffer.reader(run[0], None).read(limit).await? else {
+    let BufferRead::Entries(mut entries) = buffer.backlog_reader(run[0], None).read(limit).await?
+    else {
         return Ok(Vec::new());
     };
 

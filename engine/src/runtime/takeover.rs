@@ -27,7 +27,7 @@ use crate::{
     graph::{CompiledGraph, GraphTarget},
     plan::{BufferPlan, ExecutionPlan, GraphDocument},
     storage::{
-        cursor::StoredCursor, epoch, key_history::KeyHistory, keys, log::DataLog, parked,
+        cursor::StoredCursor, epoch, kept, key_history::KeyHistory, keys, log::DataLog, parked,
         row_schemas, source_position,
     },
 };
@@ -638,7 +638,7 @@ fn cursors(
     buffer: &WorkflowBuffer,
     end: u64,
 ) -> Vec<u64> {
-    let (first, _) = buffer.bounds();
+    let first = kept::lowest_cursor(log, buffer.stream(), buffer.bounds().0);
     let stored_cursor = |sink: &Text| {
         let bytes = log.register(&keys::cursor(scope, sink))?;
         StoredCursor::from_bytes(&bytes).filter(|cursor| cursor.stream == *buffer.stream())

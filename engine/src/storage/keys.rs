@@ -3,6 +3,7 @@
 //! | name | kind | contents |
 //! |---|---|---|
 //! | `buf/{workflow}/{instance}` | stream | messages awaiting delivery ([`super::envelope`]) |
+//! | `buf-kept/{workflow}/{instance}/{number}` | stream | undelivered messages that compaction has moved out of that ([`super::kept`]) |
 //! | `dlq/{workflow}` | stream | dead letters ([`crate::dead_letter`]) |
 //! | `buffer/{workflow}` | register | name of the workflow's current buffer stream |
 //! | `epoch/{workflow}` | register | epoch of the last owner, u64 |
@@ -238,10 +239,27 @@ pub(crate) fn queue_journal(buffer_stream: &str, id: u64) -> String {
     format!("{}{id:016x}", queue_journals(buffer_stream))
 }
 
-/// Returns whether a stream has parked records or a journal of a buffer.
+/// Returns the prefix of the streams with the kept messages of a buffer.
+pub(crate) fn kept_streams(buffer_stream: &str) -> String {
+    format!("{}/", buffer_stream.replacen("buf/", "buf-kept/", 1))
+}
+
+/// Numbers are zero-padded so that names sort numerically.
+pub(crate) fn kept_stream(buffer_stream: &str, number: u64) -> String {
+    format!("{}{number:016x}", kept_streams(buffer_stream))
+}
+
+/// Returns whether a stream has parked records, kept messages or a journal of a buffer.
 pub(crate) fn accompanies(stream: &str, buffer_stream: &str) -> bool {
     stream.starts_with(&parked_streams(buffer_stream))
+        || stream.starts_with(&kept_streams(buffer_stream))
         || stream.starts_with(&queue_journals(buffer_stream))
+}
+
+/// Returns the name that such a stream has if it accompanies another buffer.
+pub(crate) fn accompanying(stream: &str, from: &str, to: &str) -> String {
+    let instance = |buffer: &str| buffer.replacen("buf/", "/", 1);
+    stream.replacen(&instance(from), &instance(to), 1)
 }
 
 /// Returns the workflow whose parked records a stream holds, if it holds any.

@@ -66,16 +66,22 @@ impl SettledRanges {
         for (&seq, entry) in &self.0 {
             match entry {
                 SettledEntry::Until(end) => changes.push(SettledChange::Range(seq..*end)),
-                SettledEntry::Parts { digest, bits } => {
-                    let parts = (0..bits.len() * 64).filter(|part| self.contains_part(seq, *part));
-                    changes.extend(parts.map(|part| SettledChange::Part {
-                        id: RecordId { seq, part },
-                        digest: *digest,
-                    }));
-                }
+                SettledEntry::Parts { .. } => changes.extend(self.part_changes(seq)),
             }
         }
         changes
+    }
+
+    /// The same for one message that is partly settled.
+    pub(crate) fn part_changes(&self, seq: u64) -> impl Iterator<Item = SettledChange> {
+        self.parts(seq)
+            .into_iter()
+            .flat_map(move |(digest, parts)| {
+                parts.map(move |part| SettledChange::Part {
+                    id: RecordId { seq, part },
+                    digest,
+                })
+            })
     }
 
     /// Returns the number of ranges and of partly settled messages.
@@ -90,6 +96,14 @@ impl SettledRanges {
     pub(crate) fn covers(&self, seqs: &Range<u64>) -> bool {
         let entry = self.0.range(..=seqs.start).next_back();
         matches!(entry, Some((_, SettledEntry::Until(end))) if seqs.end <= *end)
+    }
+
+    /// Returns the first message from a sequence number on that is not settled whole.
+    pub(crate) fn next_unsettled(&self, seq: u64) -> u64 {
+        match self.0.range(..=seq).next_back() {
+            Some((_, SettledEntry::Until(end))) => seq.max(*end),
+            _ => seq,
+        }
     }
 
     /// Returns how many messages are settled whole.
@@ -129,6 +143,15 @@ impl SettledRanges {
         };
         bits.get(part / 64)
             .is_some_and(|word| word & (1 << (part % 64)) != 0)
+    }
+
+    /// Returns the digest and the settled records of a message that is partly settled.
+    pub(crate) fn parts(&self, seq: u64) -> Option<(u64, impl Iterator<Item = usize>)> {
+        let Some(SettledEntry::Parts { digest, bits }) = self.0.get(&seq) else {
+            return None;
+        };
+        let parts = (0..bits.len() * 64).filter(move |part| self.contains_part(seq, *part));
+        Some((*digest, parts))
     }
 
     pub(crate) fn insert(&mut self, mut range: Range<u64>) {

@@ -1,5 +1,6 @@
 //! Consumers of a queue that are slow, crash and answer late, while the engine loses power at its limits.
 
+mod compaction;
 mod edits;
 
 use std::{
@@ -10,7 +11,7 @@ use std::{
 };
 
 use hermod_engine::{
-    BufferPlan, Workflow,
+    Workflow,
     internal::{
         EngineLimits, GatedFormat, QueueError, QueueRequest, QueueResponse, ReceiptError,
         ReceiptUpdate, ReceiveOptions, ReceivedMessage,
@@ -144,6 +145,27 @@ struct ConsumerModel {
 }
 
 impl ConsumerModel {
+    fn new(rng: StdRng, keys: u64) -> Self {
+        Self {
+            rng,
+            keys,
+            receipts: Vec::new(),
+            receives: BTreeMap::new(),
+            hidden: BTreeSet::new(),
+            deleted: BTreeSet::new(),
+        }
+    }
+
+    async fn finish(&mut self, scenario: &KeyedScenario, workflow: &Workflow, messages: usize) {
+        let started = Instant::now();
+        while self.deleted.len() < messages {
+            assert!(started.elapsed() < PATIENCE, "I9: {:?}", workflow.flows());
+            self.step(workflow).await;
+        }
+        scenario.completion(workflow).await;
+        assert_eq!(workflow.status().dead_letters, Some(0));
+    }
+
     async fn step(&mut self, workflow: &Workflow) {
         match self.rng.random_range(0..20) {
             0 => sleep(6 * SECOND).await,
@@ -233,14 +255,7 @@ fn i4_consumers_get_each_key_in_order_until_it_is_deleted() {
         } else {
             0
         };
-        let mut model = ConsumerModel {
-            rng,
-            keys,
-            receipts: Vec::new(),
-            receives: BTreeMap::new(),
-            hidden: BTreeSet::new(),
-            deleted: BTreeSet::new(),
-        };
+        let mut model = ConsumerModel::new(rng, keys);
 
         for run in 0..8 {
             scenario.forbidden = (run < old_runs).then_some(GatedFormat::QueueJournal);
@@ -261,15 +276,7 @@ fn i4_consumers_get_each_key_in_order_until_it_is_deleted() {
             scenario.run(async |_| ());
         }
 
-        scenario.run(async |workflow| {
-            let started = Instant::now();
-            while model.deleted.len() < MESSAGES {
-                assert!(started.elapsed() < PATIENCE, "I9: {:?}", workflow.flows());
-                model.step(workflow).await;
-            }
-            scenario.completion(workflow).await;
-            assert_eq!(workflow.status().dead_letters, Some(0));
-        });
+        scenario.run(async |workflow| model.finish(&scenario, workflow, MESSAGES).await);
     }
 }
 
@@ -629,36 +636,4 @@ fn i8_consumers_can_empty_a_queue_that_has_filled_the_disk() {
             assert!(messages.iter().all(|message| deleted.insert(message.seq)));
         }
     });
-}
-
-#[test]
-fn i8_more_postponed_keys_than_can_be_parked_hold_the_source_at_the_quota_and_say_so() {
-    for max_backlog_bytes in [None, Some(200_000)] {
-        let mut scenario = scenario(3, 3, |queue| queue.max_backlog_bytes = max_backlog_bytes);
-        scenario.limits.parked_keys = 2;
-        scenario.plan.buffer = BufferPlan::File {
-            bytes_max: Some(600_000),
-        };
-        let message = |n: usize| Message::new(n.to_string(), "x".repeat(20_000)).with_key("other");
-
-        scenario.run(async |workflow| {
-            let mut postponed = receive_exactly(workflow, 3).await;
-            for n in 0..50 {
-                scenario.source.add([message(n)]);
-                let started = Instant::now();
-                loop {
-                    if let [received] = &receive(workflow, 1, HIDDEN, 60 * SECOND).await[..] {
-                        update(workflow, received, None).await.unwrap();
-                        break;
-                    }
-                    let (flows, status) = (format!("{:?}", workflow.flows()), workflow.status());
-                    assert!(started.elapsed() < PATIENCE, "{n}: {flows} {status:?}");
-                    if flows.contains("2 keys are parked") && status.reason.is_some() {
-                        update_all(workflow, &std::mem::take(&mut postponed), None).await;
-                    }
-                }
-            }
-            assert_eq!(postponed.is_empty(), max_backlog_bytes.is_none());
-        });
-    }
 }

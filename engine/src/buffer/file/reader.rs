@@ -3,14 +3,23 @@
 use std::sync::Arc;
 
 use hermod_formats::internal::block::expand;
-use hermod_sdk::Text;
+use hermod_sdk::{Message, Text};
 use hermod_wal::{LogReadLimit, LogStreamRecord, Seq, StreamId};
 
 use super::FileBuffer;
 use crate::{
-    buffer::{BlockFilter, BufferEntry, BufferRead, BufferReadError, ChunkLimit, LostRange},
+    buffer::{
+        BlockFilter, BufferEntry, BufferRead, BufferReadError, ChunkLimit, LostRange,
+        kept::{KeptMessages, KeptRead},
+    },
+    primitives::clock,
     storage::{
-        block, envelope, log::DataLog, row_schemas::BufferRowSchemas, sink_renames::SinkRenames,
+        block,
+        envelope::{self, MessageEnvelope, ReplayInfo, ReplayTarget},
+        log::DataLog,
+        row_schemas::BufferRowSchemas,
+        sink_renames::SinkRenames,
+        wire::WireError,
     },
 };
 
@@ -37,6 +46,10 @@ pub(crate) struct FileBufferReader {
     block_filter: Option<BlockFilter>,
     /// Whether another block probably follows, whose placeholders need not all be read.
     is_after_block: bool,
+    /// Set if it also reads what compaction has kept.
+    kept: Option<Arc<KeptMessages>>,
+    /// A read of those ends here.
+    stop: u64,
 }
 
 impl FileBufferReader {
@@ -51,17 +64,83 @@ impl FileBufferReader {
             next: from,
             block_filter,
             is_after_block: false,
+            kept: None,
+            stop: 0,
         }
     }
 
+    pub(crate) fn with_kept(self, kept: Arc<KeptMessages>) -> Self {
+        Self {
+            kept: Some(kept),
+            ..self
+        }
+    }
+
+    /// Leaves replays addressed as they are stored.
+    pub(crate) fn without_renames(self) -> Self {
+        Self {
+            renames: Arc::default(),
+            ..self
+        }
+    }
+
+    pub(crate) fn stop_before(&mut self, seq: u64) {
+        self.stop = seq;
+    }
+
     pub(crate) async fn read(&mut self, limit: ChunkLimit) -> Result<BufferRead, BufferReadError> {
-        let read = self.read_at_next(limit).await?;
+        let read = match self.read_at_next(limit).await {
+            Ok(read) => read,
+            Err(error) => Box::pin(self.read_kept(limit)).await?.ok_or(error)?,
+        };
         // Only now, so that a canceled read skips nothing.
         self.next = match &read {
             BufferRead::Entries(entries) => entries.last().map_or(self.next, |entry| entry.seq + 1),
             BufferRead::Lost(lost) => lost.to,
         };
         Ok(read)
+    }
+
+    /// Returns `None` unless compaction has taken the next message out of the stream.
+    async fn read_kept(
+        &mut self,
+        limit: ChunkLimit,
+    ) -> Result<Option<BufferRead>, BufferReadError> {
+        let Some(kept) = self.kept.clone().filter(|kept| kept.moves() > 0) else {
+            return Ok(None);
+        };
+        let end = if self.stop > self.next {
+            self.stop
+        } else {
+            u64::MAX
+        };
+        let limit = LogReadLimit {
+            records: limit.messages,
+            bytes: limit.bytes,
+        };
+
+        let read = kept.read(self.next..end, limit).await;
+        let entries = match read.map_err(|error| self.unreadable_error(error))? {
+            KeptRead::Buffered => return Ok(None),
+            KeptRead::Lost(lost) => return Ok(Some(BufferRead::Lost(lost))),
+            KeptRead::Gap(until) => vec![message_for_no_sink(until - 1)],
+            KeptRead::Records(records) => records
+                .iter()
+                .map(|record| Ok(self.entry(record.seq, record.message()?)))
+                .collect::<Result<_, WireError>>()
+                .map_err(|error| self.unreadable_error(error))?,
+        };
+        Ok(Some(BufferRead::Entries(entries)))
+    }
+
+    fn entry(&self, seq: u64, envelope: MessageEnvelope) -> BufferEntry {
+        let mut entry = BufferEntry {
+            seq,
+            message: envelope.message,
+            replay: envelope.replay,
+        };
+        entry.follow_renames(&self.renames, &self.name);
+        entry
     }
 
     async fn read_at_next(&mut self, limit: ChunkLimit) -> Result<BufferRead, BufferReadError> {
@@ -105,13 +184,7 @@ impl FileBufferReader {
         {
             let envelope = envelope::decode(&record.payload, &find_schema)
                 .map_err(|error| self.unreadable_error(error))?;
-            let mut entry = BufferEntry {
-                seq: record.seq.0,
-                message: envelope.message,
-                replay: envelope.replay,
-            };
-            entry.follow_renames(&self.renames, &self.name);
-            entries.push(entry);
+            entries.push(self.entry(record.seq.0, envelope));
         }
         Ok(BufferRead::Entries(entries))
     }
@@ -268,5 +341,19 @@ impl FileBufferReader {
             seq: self.next,
             reason,
         }
+    }
+}
+
+/// Lets the cursors pass finished messages that the buffer no longer has.
+fn message_for_no_sink(seq: u64) -> BufferEntry {
+    let mut message = Message::new("", "");
+    message.ingest_time_ms = clock::now_ms();
+    BufferEntry {
+        seq,
+        message,
+        replay: Some(ReplayInfo {
+            target: ReplayTarget::Sinks(Vec::new()),
+            origin: None,
+        }),
     }
 }

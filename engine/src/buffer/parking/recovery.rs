@@ -10,6 +10,7 @@ use crate::{
     buffer::{
         FileBuffer,
         attempts::{AttemptsReadError, StoredAttempts},
+        kept::KeptReadError,
         progress::ParkedUpdate,
     },
     plan::ExecutionPlan,
@@ -37,6 +38,8 @@ pub(crate) enum RecoveryError {
     Parked(#[from] ParkedReadError),
     #[error(transparent)]
     Attempts(#[from] AttemptsReadError),
+    #[error(transparent)]
+    Kept(#[from] KeptReadError),
 }
 
 impl RecoveredProgress {
@@ -54,6 +57,7 @@ impl RecoveredProgress {
         let mut recovered = Self::default();
         let mut streams = parked::streams(log, buffer.name());
         let renames = buffer.renames();
+        let mut finished = buffer.kept().restore()?;
 
         for (sink, &cursor) in plan.sinks.iter().zip(cursors) {
             let backlog = cursor..buffer.bounds().1;
@@ -73,6 +77,9 @@ impl RecoveredProgress {
                 Some(_) => StoredAttempts::read(buffer, scope, &sink.id, &backlog, &mut settled)?,
                 None => StoredAttempts::default(),
             };
+            if let Some(journal) = attempts.journal {
+                attempts.finished = finished.remove(&journal.id).unwrap_or_default();
+            }
             let oldest = parked::oldest(log, scope, &sink.id);
             if let Some(seq) = oldest.and_then(|_| settled.first_partial()) {
                 // A range that is taken back later would have a parked record read again.

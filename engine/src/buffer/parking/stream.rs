@@ -7,7 +7,7 @@ use hermod_sdk::Text;
 use hermod_wal::{Log, LogReadError, LogReadLimit, LogStreamInfo, ReadVisibility, Seq, StreamId};
 
 use crate::{
-    buffer::LostRange,
+    buffer::{LostRange, kept::KeptReadError},
     primitives::stop::StopReason,
     storage::{parked::ParkedRecord, wire::WireError},
 };
@@ -33,6 +33,8 @@ pub(crate) enum ParkedReadError {
     Log(#[from] LogReadError),
     #[error(transparent)]
     Format(#[from] WireError),
+    #[error(transparent)]
+    Kept(#[from] KeptReadError),
     #[error(transparent)]
     Task(#[from] tokio::task::JoinError),
 }

@@ -129,10 +129,7 @@ impl ParkingLot {
 
     /// Returns how much of its quota the workflow uses, with 1 for all.
     pub(crate) fn quota_share(&self) -> f64 {
-        let usage = self.buffer.log().quota_usage(self.buffer.stream_id());
-        usage.map_or(0.0, |usage| {
-            usage.used_bytes as f64 / usage.limit_bytes.max(1) as f64
-        })
+        self.buffer.quota_share()
     }
 
     fn queue_for(&mut self, record: &ParkedRecord) -> Result<&ParkedQueue, AppendError> {

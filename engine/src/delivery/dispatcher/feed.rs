@@ -68,7 +68,7 @@ impl SinkFeed {
     }
 
     fn reader(&self, from: u64) -> BufferReader {
-        self.buffer.reader(from, self.block_filter.clone())
+        self.buffer.backlog_reader(from, self.block_filter.clone())
     }
 
     /// Starts detached from the dispatcher, at the sink's own cursor.
@@ -175,7 +175,9 @@ impl SinkFeed {
             return Err(StopReason::Cancelled);
         };
         // Never read past the dispatcher's claimed offset, or the sink could never rejoin.
-        let lag = self.membership.claimed().saturating_sub(*next) as usize;
+        let claimed = self.membership.claimed();
+        let lag = claimed.saturating_sub(*next) as usize;
+        reader.stop_before(claimed);
         let messages = lag.clamp(1, CHUNK_LIMIT.messages);
         let read = self.sizer.read(reader, messages).await?;
 
@@ -184,7 +186,9 @@ impl SinkFeed {
                 let rest = entries.split_off(self.evaluator.chunk_len(&entries));
                 let chunk = self.evaluator.evaluate(entries, this_sink).await?;
                 if let Some(first) = chunk.rest.first().or(rest.first()) {
-                    *reader = self.buffer.reader(first.seq, self.block_filter.clone());
+                    *reader = self
+                        .buffer
+                        .backlog_reader(first.seq, self.block_filter.clone());
                 }
                 // There is one item per sink of the workflow, including this one.
                 let mut work = chunk.into_work();

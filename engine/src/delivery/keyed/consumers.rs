@@ -75,7 +75,8 @@ impl ConsumerQueue {
         let now = Instant::now();
         let journal = QueueJournal::new(&keyed.delivery, &keyed.setup)?;
         let states = mem::take(&mut keyed.setup.attempts.states);
-        keyed.window.take_changes();
+        let finished = mem::take(&mut keyed.setup.attempts.finished);
+        keyed.window.begin_journal(finished);
 
         Ok(Self {
             settings,
@@ -285,7 +286,11 @@ impl ConsumerQueue {
                 self.attempts.len()
             ));
         }
-        if let Some(refusal) = self.keyed.parking.refusal() {
+        // Compaction frees the buffer without parking, but only parking frees the look-ahead.
+        let refusal = self.keyed.parking.refusal();
+        if let Some(refusal) =
+            refusal.filter(|_| queues.is_holding() || self.journal.uses_register())
+        {
             return Some(format!(
                 "reading may pause until more messages are deleted ({refusal})"
             ));

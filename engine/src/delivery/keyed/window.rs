@@ -9,7 +9,7 @@ use crate::{
     delivery::reload::{EMPTY_DIGEST, add_to_digest, payload_hash},
     storage::{
         parked::SplitPart,
-        settled::{RecordId, SettledChange},
+        settled::{RecordId, SettledChange, SettledRanges},
         source_position,
     },
 };
@@ -29,6 +29,8 @@ pub(super) struct DeliveryWindow {
     deferred_gaps: Vec<Range<u64>>,
     /// Set for a queue: the changes that its journal does not have yet.
     changes: Option<Vec<SettledChange>>,
+    /// I4: what must not be repeated, because compaction has dropped later messages of its keys.
+    finished: SettledRanges,
 }
 
 struct UnsettledMessage {
@@ -91,12 +93,19 @@ impl DeliveryWindow {
             defers_gaps: false,
             deferred_gaps: Vec::new(),
             changes: None,
+            finished: SettledRanges::default(),
         }
     }
 
-    /// Returns what was settled since the first or the last call.
+    /// Starts to collect changes for a queue's journal, given what it had finished of the kept messages.
+    pub(super) fn begin_journal(&mut self, finished: SettledRanges) {
+        self.changes = Some(Vec::new());
+        self.finished = finished;
+    }
+
+    /// Returns what was settled since the last call.
     pub(super) fn take_changes(&mut self) -> Vec<SettledChange> {
-        self.changes.replace(Vec::new()).unwrap_or_default()
+        self.changes.as_mut().map_or_default(std::mem::take)
     }
 
     pub(super) fn has_changes(&self) -> bool {
@@ -243,6 +252,7 @@ impl DeliveryWindow {
             // I4: all of its records are written, so the later messages of their keys must follow again.
             self.change(SettledChange::Forget(seq));
         }
+        self.recall_finished(seq, digest);
         self.progress.with_settled(self.sink, |settled| {
             for (part, record) in found[first..].iter_mut().enumerate() {
                 record.take_if(|_| settled.contains(seq) || settled.contains_part(seq, part));
@@ -265,6 +275,16 @@ impl DeliveryWindow {
             .filter_map(|record| record.message.position.take())
         {
             source_position::merge(&mut self.position_at_end, &position);
+        }
+    }
+
+    fn recall_finished(&mut self, seq: u64, digest: u64) {
+        if self.finished.contains(seq) {
+            self.change(SettledChange::Range(seq..seq + 1));
+        } else if !self.finished.has_other_parts(seq, digest) {
+            for change in self.finished.part_changes(seq).collect::<Vec<_>>() {
+                self.change(change);
+            }
         }
     }
 

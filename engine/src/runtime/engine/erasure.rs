@@ -14,7 +14,7 @@ use std::{
 
 use async_trait::async_trait;
 use hermod_sdk::Text;
-use hermod_wal::{Log, LogStreamInfo, Seq};
+use hermod_wal::{Batch, Log, LogStreamInfo, Seq};
 use serde_json::{Map, Value};
 use tokio::{
     task::{JoinError, spawn_blocking},
@@ -32,7 +32,7 @@ use crate::{
     runtime::{cluster_log::ClusterLog, pipeline::PipelineShared},
     state::StateReadError,
     storage::{
-        keys,
+        kept, keys,
         log::{DataLog, LogError},
     },
     validation::retention::period_ms_of,
@@ -199,6 +199,18 @@ impl ErasureTrimmer {
             return Ok(());
         };
         let first = wal.bounds(stream).map_or(u64::MAX, |bounds| bounds.first.0);
+        let mut passed = kept::streams(&wal, &buffer.stream);
+        passed.retain(|kept| kept.first < kept.next);
+        if buffer.cursor >= first
+            && !passed.is_empty()
+            && !is_in_use(&self.engine.running(), &wal, &buffer.scope)
+        {
+            self.ensure_not_exporting(&buffer.workflow)?;
+            // A run that starts meanwhile knows of these streams, so they are only emptied.
+            let trim = |batch: &mut Batch| passed.iter().for_each(|it| batch.trim(it.id, it.next));
+            log.log.write_reserved(trim).await?;
+        }
+
         // I3: this ends before the first message that any sink still needs.
         let delivered = first..buffer.cursor;
         if delivered.is_empty() {

@@ -22,7 +22,7 @@ use crate::{
     dead_letter::DeadLetterQueue,
     storage::{
         cursor::StoredCursor,
-        held, keys,
+        held, kept, keys,
         log::{DataLog, LogError},
         parked,
     },
@@ -73,16 +73,25 @@ pub async fn salvage(
 
     for mut backlog in orphaned::backlogs(copy) {
         let shared = shared_end(copy, surviving, &backlog.stream).await?;
-        let parked = unshared_parked(copy, surviving, &backlog.stream, shared).await?;
-        backlog.cursor = backlog.cursor.max(shared);
+        let mut others = unshared_parked(copy, surviving, &backlog.stream, shared).await?;
+        let mut kept = kept::streams(copy, &backlog.stream);
+        // They precede the buffer's stream, so they are shared if its first record is.
+        let is_shared = shared > stored_range(copy, &backlog.stream).start;
+        kept.retain(|stream| !is_shared && stream.first < stream.next);
 
-        let messages = backlog.messages()
-            + parked
+        let buffered = backlog.cursor.max(shared)..backlog.end;
+        if kept.is_empty() {
+            backlog.cursor = buffered.start;
+        }
+        others.extend(kept);
+
+        let messages = buffered.end.saturating_sub(buffered.start)
+            + others
                 .iter()
                 .map(|stream| stream.next.0 - stream.first.0)
                 .sum::<u64>();
         if messages > 0 {
-            copy_backlog(copy, &target, &backlog, &parked).await?;
+            copy_backlog(copy, &target, &backlog, buffered, &others).await?;
         }
         report.messages += messages;
         report.held += held::total(copy, &backlog.scope);
@@ -135,14 +144,16 @@ async fn unshared_parked(
     Ok(streams)
 }
 
+/// `others` are its streams of parked and kept messages.
 async fn copy_backlog(
     copy: &Log,
     target: &DataLog,
     backlog: &BufferBacklog,
-    parked: &[LogStreamInfo],
+    buffered: Range<u64>,
+    others: &[LogStreamInfo],
 ) -> Result<(), MigrationError> {
     // Each attempt derives the same name, so transactional sinks recognize a repetition.
-    let last = match parked.first() {
+    let last = match others.first() {
         Some(stream) => read(copy, &stream.name, stream.next.0 - 1).await?,
         None => read(copy, &backlog.stream, backlog.end - 1).await?,
     };
@@ -157,20 +168,9 @@ async fn copy_backlog(
         return Ok(());
     }
 
-    copy_stream(
-        copy,
-        &backlog.stream,
-        backlog.cursor..backlog.end,
-        target,
-        &name,
-    )
-    .await?;
-    for stream in parked {
-        let renamed = stream.name.replacen(
-            &keys::parked_streams(&backlog.stream),
-            &keys::parked_streams(&name),
-            1,
-        );
+    copy_stream(copy, &backlog.stream, buffered, target, &name).await?;
+    for stream in others {
+        let renamed = keys::accompanying(&stream.name, &backlog.stream, &name);
         copy_stream(
             copy,
             &stream.name,

@@ -244,8 +244,12 @@ fn delivery_progress(
 
         let lot = &mut takeover.recovered.lots[index];
         lot.publish(&progress, index);
-        // The messages that had the last positions are not read again.
-        if let Some(position) = takeover.position.as_ref().filter(|_| lot.keys() > 0) {
+        // Parked and compacted messages are not read again, and may have had the last positions.
+        let may_be_compacted = file.kept().moves() > 0
+            || (sink.factory.queue().is_some() && takeover.cursors[index] < file.bounds().1);
+        if let Some(position) = &takeover.position
+            && (lot.keys() > 0 || may_be_compacted)
+        {
             progress.record_position(file.bounds().1, position);
         }
     }

@@ -6,6 +6,7 @@ use super::{
     Pipeline, PipelineComponents, Workflow, auto_replay::AutoReplayer, lag, queue_limits, tables,
 };
 use crate::{
+    buffer::{WorkflowBuffer, compaction::BufferCompactor},
     delivery::probes::StartupProbes,
     plan::AcknowledgmentLevel,
     primitives::{panics, stop::StopReason, tasks::TaskGroup},
@@ -60,7 +61,7 @@ impl Pipeline {
                 lag::monitor(self.shared.clone()),
             );
         }
-        self.start_queue_limits(&tasks, &failure_tx);
+        self.start_queue_tasks(&tasks, &failure_tx);
         if let Some(store) = self.shared.idempotency().cloned() {
             self.spawn_component(&tasks, "idempotency", &failure_tx, store.run());
         }
@@ -89,11 +90,36 @@ impl Pipeline {
         }
     }
 
-    fn start_queue_limits(
+    /// Only a queue leaves many messages unsettled for long. Kept ones may also be left from an earlier one.
+    fn compactor(&self) -> Option<BufferCompactor> {
+        let shared = &self.shared;
+        let WorkflowBuffer::File(buffer) = &shared.buffer else {
+            return None;
+        };
+        let sinks = &shared.plan.sinks;
+        let queues = || sinks.iter().filter_map(|sink| sink.factory.queue());
+        let is_needed = queues().next().is_some() || buffer.kept().moves() > 0;
+
+        (is_needed && !shared.plan.options.buffer_location.is_remote()).then(|| BufferCompactor {
+            buffer: buffer.clone(),
+            scope: shared.scope.clone(),
+            sinks: sinks.iter().map(|sink| sink.id.clone()).collect(),
+            bytes_max: queues().filter_map(|queue| queue.max_backlog_bytes).min(),
+            progress: shared.progress.clone(),
+            checkpoint: self.checkpoint.clone(),
+            gates: self.gates.clone(),
+        })
+    }
+
+    fn start_queue_tasks(
         &self,
         tasks: &TaskGroup,
         failure_tx: &mpsc::Sender<(&'static str, StopReason)>,
     ) {
+        if let Some(compactor) = self.compactor() {
+            self.spawn_component(tasks, "compaction", failure_tx, compactor.run());
+        }
+
         for (index, sink) in self.shared.plan.sinks.iter().enumerate() {
             if let Some(queue) = sink.factory.queue()
                 && (queue.max_age.is_some() || queue.max_backlog_bytes.is_some())

@@ -81,7 +81,7 @@ impl Pipeline {
         }
         let dispatcher = Dispatcher {
             reader: ChunkPrefetcher::new(
-                buffer.reader(claimed, self.block_filter()),
+                buffer.backlog_reader(claimed, self.block_filter()),
                 self.shared.versions.clone(),
                 self.evaluator.crash_watch.clone(),
             ),

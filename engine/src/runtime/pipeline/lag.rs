@@ -155,7 +155,7 @@ impl SinkSampler {
 
 /// Returns `None` for a replayed dead letter, and for a message that is gone or damaged.
 async fn ingest_time(shared: &PipelineShared, seq: u64) -> Option<i64> {
-    let mut reader = shared.buffer.reader(seq, Some(Arc::new(|_| true)));
+    let mut reader = shared.buffer.backlog_reader(seq, Some(Arc::new(|_| true)));
     let read = tokio::select! {
         read = reader.read(ChunkLimit { messages: 1, bytes: 1 }) => read,
         // A ring that has dropped the message would wait for the next one.

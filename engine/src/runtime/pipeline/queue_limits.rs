@@ -3,17 +3,17 @@
 
 use std::{collections::VecDeque, mem, ops::Range, sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use hermod_sdk::{Text, internal::QueueSettings};
-use hermod_wal::{
-    Log, LogReadError, LogReadLimit, LogStreamInfo, LogStreamRecord, ReadVisibility, Seq,
-};
+use hermod_wal::{Log, LogReadError, LogReadLimit, LogStreamInfo, ReadVisibility, Seq};
 use tokio::time::sleep;
 
 use super::PipelineShared;
 use crate::{
     buffer::{
-        FileBuffer, WorkflowBuffer,
+        FileBuffer, LostRange, WorkflowBuffer,
         checkpoint::Checkpointer,
+        kept::KeptRead,
         parking::{ParkedReadError, ParkedStream},
     },
     observe::metrics::EngineMetrics,
@@ -53,6 +53,7 @@ pub(super) async fn enforce(
         sink: sink.clone(),
         bytes_max: settings.max_backlog_bytes,
         portions: VecDeque::new(),
+        kept_moves: 0,
         aged: 0..0,
     }));
 
@@ -141,6 +142,8 @@ struct BacklogMeter {
     bytes_max: Option<u64>,
     /// The messages from the cursor on that have been measured.
     portions: VecDeque<Portion>,
+    /// How often compaction had moved messages by then.
+    kept_moves: u64,
     /// All messages below its end are known to be old. Those in it are replayed dead letters, which may
     /// have just arrived. They are dropped only together with a later message.
     aged: Range<u64>,
@@ -195,7 +198,7 @@ impl BacklogMeter {
     }
 
     /// Stops at the first message that is young enough. Later ones may be older, if a step has held them.
-    fn end_of_expired(&mut self, cursor: u64, before_ms: i64) -> Result<u64, LogReadError> {
+    fn end_of_expired(&mut self, cursor: u64, before_ms: i64) -> Result<u64, ParkedReadError> {
         let limit = LogReadLimit {
             records: 64,
             bytes: READ_BYTES,
@@ -207,12 +210,12 @@ impl BacklogMeter {
                 return Ok(self.aged.start);
             }
 
-            for record in records {
-                let ingested = envelope::read_ingest_time(&record.payload);
+            for (seq, envelope) in records {
+                let ingested = envelope::read_ingest_time(&envelope);
                 if ingested.is_some_and(|time| time.ms >= before_ms) {
                     return Ok(self.aged.start);
                 }
-                self.aged.end = record.seq.0 + 1;
+                self.aged.end = seq + 1;
                 if ingested.is_some_and(|time| !time.is_replayed) {
                     self.aged.start = self.aged.end;
                 }
@@ -220,33 +223,49 @@ impl BacklogMeter {
         }
     }
 
-    /// Reads the next messages that are still there.
+    /// Reads the envelopes of the next messages that are still there, with their sequence numbers.
     fn read(
         &self,
         mut from: u64,
         limit: LogReadLimit,
-    ) -> Result<Vec<LogStreamRecord>, LogReadError> {
+    ) -> Result<Vec<(u64, Bytes)>, ParkedReadError> {
         let stream = self.buffer.stream_id();
         loop {
             match (self.buffer.log()).read(stream, Seq(from), limit, ReadVisibility::Durable) {
-                Err(LogReadError::Damaged { to: first, .. } | LogReadError::Trimmed { first }) => {
-                    from = first.0;
+                Err(LogReadError::Damaged { to, .. }) => from = to.0,
+                Err(LogReadError::Trimmed { .. }) => {
+                    match self.buffer.kept().read_blocking(from..u64::MAX, limit)? {
+                        KeptRead::Records(kept) => {
+                            return Ok(kept.into_iter().map(|it| (it.seq, it.envelope)).collect());
+                        }
+                        KeptRead::Gap(to) | KeptRead::Lost(LostRange { to, .. }) => from = to,
+                        KeptRead::Buffered => {}
+                    }
                 }
-                records => return records,
+                records => {
+                    return Ok(records?
+                        .into_iter()
+                        .map(|it| (it.seq.0, it.payload))
+                        .collect());
+                }
             }
         }
     }
 
-    fn excess_bytes(&mut self, cursor: u64, parked_bytes: u64) -> Result<u64, LogReadError> {
+    fn excess_bytes(&mut self, cursor: u64, parked_bytes: u64) -> Result<u64, ParkedReadError> {
         let log = self.buffer.log();
         let stream = self.buffer.stream_id();
-        let stored_bytes = log.stream_bytes(stream).unwrap_or(0) + parked_bytes;
+        let kept = self.buffer.kept();
+        let stored_bytes = log.stream_bytes(stream).unwrap_or(0) + kept.bytes() + parked_bytes;
         let Some(bytes_max) = self.bytes_max.filter(|limit| stored_bytes > *limit) else {
             return Ok(0);
         };
 
         // Other sinks and `keep` hold messages too, so those of this queue must be counted.
         self.portions.retain(|portion| portion.start >= cursor);
+        if mem::replace(&mut self.kept_moves, kept.moves()) != self.kept_moves {
+            self.portions.clear();
+        }
         let limit = LogReadLimit {
             records: READ_RECORDS,
             bytes: READ_BYTES.min((bytes_max / PORTIONS) as usize),
@@ -254,9 +273,11 @@ impl BacklogMeter {
         let mut next = self.portions.back().map_or(cursor, |last| last.end);
         loop {
             let records = self.read(next, limit)?;
-            let Some(last) = records.last() else { break };
-            let start = mem::replace(&mut next, last.seq.0 + 1);
-            let bytes: usize = records.iter().map(|record| record.payload.len()).sum();
+            let Some((last, _)) = records.last() else {
+                break;
+            };
+            let start = mem::replace(&mut next, last + 1);
+            let bytes: usize = records.iter().map(|(_, envelope)| envelope.len()).sum();
             match self.portions.back_mut() {
                 Some(last) if last.bytes + bytes as u64 <= limit.bytes as u64 => {
                     last.end = next;

@@ -4,8 +4,11 @@ use hermod_wal::QuotaGroup;
 
 use super::Pipeline;
 use crate::{
-    buffer::WorkflowBuffer, dead_letter::DeadLetterQueue, plan::BufferPlan, state::OperatorRunner,
-    storage::parked,
+    buffer::WorkflowBuffer,
+    dead_letter::DeadLetterQueue,
+    plan::BufferPlan,
+    state::OperatorRunner,
+    storage::{kept, parked},
 };
 
 impl Pipeline {
@@ -20,7 +23,10 @@ impl Pipeline {
         if let WorkflowBuffer::File(file) = &self.shared.buffer {
             group.streams.push(file.stream_id());
             let parked = parked::streams(file.log(), file.name());
-            group.streams.extend(parked.iter().map(|stream| stream.id));
+            let kept = kept::streams(file.log(), file.name());
+            group
+                .streams
+                .extend(parked.iter().chain(&kept).map(|stream| stream.id));
         }
         let dead_letters = self.shared.dead_letters.iter();
         group

@@ -16,7 +16,7 @@ use crate::{
     plan::ExecutionPlan,
     runtime::takeover::{StartError, graph_versions::GraphHistory, read_former_steps},
     storage::{
-        cursor::StoredCursor, epoch, held, keys, log::stored_number, parked,
+        cursor::StoredCursor, epoch, held, kept, keys, log::stored_number, parked,
         sink_renames::SinkRenames,
     },
 };
@@ -85,6 +85,7 @@ impl BacklogState {
             }
         }
 
+        let first = kept::lowest_cursor(log, &state.stream, bounds.first.0);
         let skips = stored_skips(log, scope, &state.stream);
         let prefix = keys::cursors(scope);
         for (name, bytes) in log.registers(&prefix) {
@@ -93,7 +94,7 @@ impl BacklogState {
             state.is_in_use |=
                 cursor.as_ref().map(|it| it.epoch) == Some(epoch::latest(log, scope));
 
-            let next = cursor.map_or(state.end, |it| it.next.clamp(bounds.first.0, state.end));
+            let next = cursor.map_or(state.end, |it| it.next.clamp(first, state.end));
             let waiting = match skips.get(&sink) {
                 Some(until) if *until >= next => state.end.saturating_sub(*until),
                 _ => state.end - next + parked_records.get(&sink).unwrap_or(&0),

@@ -253,10 +253,14 @@ impl QueueJournal {
     /// Gives up the journal of a queue that needs none, so that earlier releases can open the log.
     pub(super) fn close(&self, attempts: &AttemptTable) {
         let SinkDelivery {
-            progress, index, ..
+            progress,
+            index,
+            buffer,
+            ..
         } = &*self.writer.delivery;
         let ranges = progress.with_settled(*index, |settled| settled.len());
-        if attempts.len() == 0 && ranges <= RECEIVED_MAX {
+        let is_compacted = matches!(buffer, WorkflowBuffer::File(file) if file.kept().bytes() > 0);
+        if attempts.len() == 0 && ranges <= RECEIVED_MAX && !is_compacted {
             progress.set_receipts(*index, None);
         }
     }
