@@ -17,7 +17,7 @@ const KEY_OPTIONS: [&str; 4] = ["key", "key_field", "key_header", "key_metadata"
 pub(crate) struct KeySettings {
     /// It is 0 if there are none.
     pub(crate) fingerprint: u64,
-    /// By the ID of each source's step, if it has any. Release 0.5.0 stored only the fingerprint.
+    /// By the ID of each source's step. Release 0.5.0 stored only the fingerprint.
     pub(crate) sources: BTreeMap<String, SourceKey>,
 }
 
@@ -25,6 +25,8 @@ pub(crate) struct KeySettings {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum SourceKey {
+    /// Where a source of its kind does without settings.
+    Default,
     /// At a path in the payload.
     Field(String),
     /// In an entry of the metadata.
@@ -75,22 +77,19 @@ impl KeySettings {
         }
 
         let source = source.ok_or(UnknownKey)?;
-        let are_comparable = self.has_sources() && accepted_with.has_sources();
+        let before = match accepted_with.fingerprint {
+            0 => Some(&SourceKey::Default),
+            _ => accepted_with.sources.get(source),
+        };
+        // A step that has been renamed since has no entry.
         match self.sources.get(source) {
-            own if are_comparable && own == accepted_with.sources.get(source) => {
-                Ok(message.key.clone())
-            }
+            own @ Some(_) if own == before => Ok(message.key.clone()),
             Some(SourceKey::Field(path)) => Ok(LaneKey::Payload(path.clone()).value_of(message)),
             Some(SourceKey::Metadata(name)) => {
                 Ok(LaneKey::Metadata(name.clone()).value_of(message))
             }
-            Some(SourceKey::Unstored(_)) | None => Err(UnknownKey),
+            Some(SourceKey::Default | SourceKey::Unstored(_)) | None => Err(UnknownKey),
         }
-    }
-
-    /// Returns whether more than the fingerprint is known.
-    fn has_sources(&self) -> bool {
-        self.fingerprint == 0 || !self.sources.is_empty()
     }
 }
 
@@ -104,7 +103,11 @@ mod tests {
         let (key, fingerprint) = SourceKey::of(config.as_object().unwrap()).unwrap();
         KeySettings {
             fingerprint,
-            sources: [("in".to_owned(), key)].into(),
+            sources: [
+                ("in".to_owned(), key),
+                ("other".to_owned(), SourceKey::Default),
+            ]
+            .into(),
         }
     }
 
@@ -127,6 +130,11 @@ mod tests {
                 Err(UnknownKey),
             ),
             (json!({"key_field": "order.id"}), None, Err(UnknownKey)),
+            (
+                json!({"key_field": "order.id"}),
+                Some("renamed"),
+                Err(UnknownKey),
+            ),
         ];
         for (config, source, expected) in table {
             let found = settings(&config).key_of(&message, source, &before);

@@ -25,8 +25,8 @@ use crate::{
     plan::BufferLocation,
     plan::{
         BufferPlan, ConnectorCatalog, DeliveryPlan, DocumentSection, ExecutionPlan, KeySettings,
-        SinkOptions, SinkPlan, SourcePlan, StepDocument, UnparsedKeys, ValidatedWorkflow,
-        ValidationReport,
+        SinkOptions, SinkPlan, SourceKey, SourcePlan, StepDocument, UnparsedKeys,
+        ValidatedWorkflow, ValidationReport,
     },
 };
 
@@ -224,10 +224,9 @@ fn assemble(
 fn key_settings(sources: &[DeclaredConnector<SourcePlan>], steps: &[&StepDocument]) -> KeySettings {
     let mut settings = KeySettings::default();
     for source in sources {
-        let Some((key, fingerprint)) = &source.settings.key else {
-            continue;
-        };
-        settings.fingerprint = settings.fingerprint.wrapping_add(*fingerprint);
+        let configured = source.settings.key.clone();
+        let (key, fingerprint) = configured.unwrap_or((SourceKey::Default, 0));
+        settings.fingerprint = settings.fingerprint.wrapping_add(fingerprint);
 
         for step in steps {
             if step.kind == "source" && step.ref_id == source.id {

@@ -15,7 +15,7 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_engine::{
-    AcknowledgmentLevel, BufferBacklog, OwnerFenced, PositionReplica, Workflow,
+    AcknowledgmentLevel, BufferBacklog, OwnerFenced, PositionReplica, Workflow, WorkflowPlan,
     internal::{BacklogKeys, OtherOwners},
 };
 use hermod_model::document::WorkflowRef;
@@ -110,13 +110,30 @@ pub(super) async fn other_owners(
             workflow: workflow.clone(),
         }));
     }
-
-    let mut records = read(context, Some(workflow)).await?.into_iter();
-    let own = records.find(|(_, record)| record.stream == *stream);
-    if let Some(version) = own.and_then(|(_, record)| record.version) {
-        others.versions = plans_since(context, workflow, version).await?;
-    }
     Ok(Some(others))
+}
+
+/// Returns the versions that a backlog's workflow has had since it was handed over.
+pub(super) async fn later_versions(
+    context: &PlatformContext,
+    backlog: &BufferBacklog,
+) -> Vec<WorkflowPlan> {
+    let workflow = &backlog.workflow;
+    let versions = async {
+        let mut records = read(context, Some(workflow)).await?.into_iter();
+        let own = records.find(|(_, record)| record.stream == backlog.stream);
+        match own.and_then(|(_, record)| record.version) {
+            Some(version) => plans_since(context, workflow, version).await,
+            None => Ok(Vec::new()),
+        }
+    };
+    versions.await.unwrap_or_else(|error| {
+        tracing::warn!(
+            workflow, %error,
+            "cannot read the versions since a handover; all keys may wait for its backlog"
+        );
+        Vec::new()
+    })
 }
 
 /// Returns the key of the marker that declares a stream lost.

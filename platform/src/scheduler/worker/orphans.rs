@@ -223,7 +223,7 @@ impl OrphanDrainer {
     async fn start_drain(
         &mut self,
         backlog: &BufferBacklog,
-        others: OtherOwners,
+        mut others: OtherOwners,
     ) -> Result<(), String> {
         let context = &self.context;
         let key = lost_marker_key(&backlog.workflow, &backlog.stream);
@@ -261,6 +261,7 @@ impl OrphanDrainer {
             .await
             .map_err(|error| error.to_string())?;
         let acquired = acquired.ok_or("another process is draining it")?;
+        others.versions = handover::later_versions(context, backlog).await;
         let drain = context
             .engine
             .drain_beside(others, validated.plan, &backlog.scope, acquired.grant.epoch)
