@@ -45,12 +45,16 @@ pub enum OffsetFinding {
 }
 
 impl FormerOffset {
+    /// Tells it from the sink's other reports. A later one with the same name replaces it.
+    pub fn name(&self) -> &str {
+        match self.finding {
+            OffsetFinding::Committed { .. } => self.stream.rsplit('/').next().unwrap_or_default(),
+            OffsetFinding::Lost => "lost",
+        }
+    }
+
     fn register(&self) -> String {
-        keys::former_offset(
-            &self.workflow,
-            &self.sink,
-            self.finding == OffsetFinding::Lost,
-        )
+        keys::former_offset(&self.workflow, &self.sink, self.name())
     }
 
     fn put(&self, batch: &mut Batch) {
@@ -91,6 +95,13 @@ pub(crate) fn leave_all(log: &Log, scope: &str, batch: &mut Batch) {
             },
         };
         offset.put(batch);
+    }
+}
+
+/// Adds the removal of a deleted workflow's reports to a write.
+pub(crate) fn forget_all(log: &Log, workflow: &str, batch: &mut Batch) {
+    for offset in unreported(log).iter().filter(|it| it.workflow == workflow) {
+        batch.unset(&offset.register());
     }
 }
 

@@ -106,9 +106,8 @@ pub(crate) fn repeats(workflow: &str) -> String {
 }
 
 /// The name has no scope, so that it stays on this node if the workflow moves to the cluster buffer.
-pub(crate) fn former_offset(workflow: &str, sink: &str, is_loss: bool) -> String {
-    let suffix = if is_loss { ":lost" } else { "" };
-    format!("{FORMER_OFFSETS}{workflow}:{sink}{suffix}")
+pub(crate) fn former_offset(workflow: &str, sink: &str, report: &str) -> String {
+    format!("{FORMER_OFFSETS}{workflow}:{sink}:{report}")
 }
 
 pub(crate) fn imported(workflow: &str) -> String {

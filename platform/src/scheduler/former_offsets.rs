@@ -10,7 +10,10 @@ use hermod_storage::{
 use serde_json::json;
 use tokio::time::timeout;
 
-use crate::context::PlatformContext;
+use crate::{
+    cluster::tombstones::{self, TombstoneError},
+    context::PlatformContext,
+};
 
 /// I9: how many former buffers a sink is compared with. A restore takes the latest commits first.
 const REPORTS_MAX: usize = 16;
@@ -25,12 +28,7 @@ fn prefix(workflow: &str, sink: &str) -> String {
 
 fn key(offset: &FormerOffset) -> ObjectKey {
     let prefix = prefix(&offset.workflow, &offset.sink);
-    let instance = offset.stream.rsplit('/').next().unwrap_or_default();
-    let id = match offset.finding {
-        OffsetFinding::Committed { .. } => format!("{prefix}{instance}"),
-        OffsetFinding::Lost => format!("{prefix}lost"),
-    };
-    ObjectKey::new(ObjectKind::Checkpoint, id)
+    ObjectKey::new(ObjectKind::Checkpoint, prefix + offset.name())
 }
 
 /// Moves the offsets that this node's former buffers have left into the store.
@@ -49,10 +47,15 @@ pub(super) async fn report_all(context: &PlatformContext) {
     drop(timeout(STORE_TIMEOUT, reports).await);
 }
 
-async fn report(context: &PlatformContext, offset: &FormerOffset) -> Result<(), RegistryError> {
+async fn report(context: &PlatformContext, offset: &FormerOffset) -> Result<(), TombstoneError> {
     let registry = context.registry();
     let workflow = registry.latest(ObjectKind::Workflow, &offset.workflow);
     if workflow.await?.is_none() {
+        return Ok(());
+    }
+    // It may be that of a deleted workflow with the same ID.
+    tombstones::apply_before_use(context, &offset.workflow).await?;
+    if !context.engine.unreported_offsets().contains(offset) {
         return Ok(());
     }
 
@@ -66,7 +69,8 @@ async fn report(context: &PlatformContext, offset: &FormerOffset) -> Result<(), 
     for (object, _) in others.into_iter().rev().skip(REPORTS_MAX - 1) {
         transaction = transaction.delete(object.key, ObjectPrecondition::Any);
     }
-    registry.commit(transaction).await.map(drop)
+    registry.commit(transaction).await?;
+    Ok(())
 }
 
 /// Returns the reports of a sink's target, or none if the store does not answer.

@@ -26,6 +26,8 @@ pub(super) struct FormerBuffers<'a> {
     fetched_at: Option<Instant>,
     /// Whether the target has not been read since one of them arrived.
     has_new_reports: bool,
+    /// The offsets by which a loss was last marked. A report that arrives later may be of the same.
+    marked_at: Option<Vec<CommittedOffset>>,
 }
 
 impl<'a> FormerBuffers<'a> {
@@ -36,6 +38,7 @@ impl<'a> FormerBuffers<'a> {
             reports: Vec::new(),
             fetched_at: None,
             has_new_reports: false,
+            marked_at: None,
         }
     }
 
@@ -76,7 +79,10 @@ impl<'a> FormerBuffers<'a> {
             .reports
             .extract_if(.., |report| self.offset.lacks(report, found))
             .collect();
-        if !is_marked && !lost.is_empty() {
+        let is_new = lost.iter().any(|report| !self.is_marked(report, found));
+        if is_marked {
+            self.marked_at = Some(found.to_vec());
+        } else if is_new {
             tables.tracker().mark_former_loss(id);
         }
         self.has_new_reports = false;
@@ -87,7 +93,17 @@ impl<'a> FormerBuffers<'a> {
                 replica.forget_offset(report).await;
             }
         }
-        Ok(is_marked || !lost.is_empty())
+        Ok(is_marked || is_new)
+    }
+
+    /// Returns whether the offset of a reported buffer was the same when a loss was marked.
+    fn is_marked(&self, report: &FormerOffset, found: &[CommittedOffset]) -> bool {
+        let last = |offsets: &[CommittedOffset]| {
+            let own = offsets.iter().find(|it| *it.stream == report.stream);
+            own.map(|offset| offset.last)
+        };
+        report.finding != OffsetFinding::Lost
+            && (self.marked_at.as_deref()).is_some_and(|marked| last(marked) == last(found))
     }
 
     /// Leaves word of a loss for the current owner, if this buffer is itself a former one.

@@ -5,6 +5,7 @@ use hermod_wal::Log;
 use super::Engine;
 use crate::{
     buffer::{
+        former_offsets,
         migration::{self, WorkflowManifest},
         orphaned,
         tombstone::{DataFate, WorkflowDeletion, WorkflowTombstone},
@@ -68,7 +69,11 @@ pub async fn begin_incarnation(
     let key = keys::applied_tombstone(deletion.workflow);
     let value = serde_json::to_vec(&deletion.tombstone).unwrap_or_default();
     // I8: a deletion must work on a full disk, which it may be meant to free.
-    log.write_reserved(|batch| batch.set(&key, &value)).await
+    log.write_reserved(|batch| {
+        batch.set(&key, &value);
+        former_offsets::forget_all(log.log(), deletion.workflow, batch);
+    })
+    .await
 }
 
 /// Removes a workflow's data from the node's log at an operator's request, except orphaned buffers.
