@@ -6,7 +6,7 @@
 
 mod needs;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::VecDeque, ops::Range, sync::Arc, time::Duration};
 
 use hermod_sdk::Text;
 use hermod_wal::LogReadLimit;
@@ -16,10 +16,10 @@ use tokio::{
 };
 
 use super::{
-    BufferRead, BufferReadError, ChunkLimit, FileBuffer, LostRange,
+    BufferRead, BufferReadError, ChunkLimit, FileBuffer,
     checkpoint::Checkpointer,
     file::FileBufferReader,
-    kept::{KeptRead, KeptReadError},
+    kept::{self, KeptRead, KeptReadError},
     parking::{ParkedReadError, ParkedStream},
     progress::DeliveryProgress,
     retention::AMPLE_FREE_BYTES,
@@ -84,8 +84,8 @@ struct CompactionPlan {
 
 #[derive(Debug, thiserror::Error)]
 enum CompactionError {
-    #[error("records {} until {} of `{}` are damaged", .0.from, .0.to, .0.stream)]
-    Damaged(LostRange),
+    #[error("messages from {} to before {} are damaged", .0.start, .0.end)]
+    Damaged(Range<u64>),
     #[error(transparent)]
     Buffer(#[from] BufferReadError),
     #[error(transparent)]
@@ -119,7 +119,7 @@ impl BufferCompactor {
 
             match Box::pin(self.compact_if_due(is_overdue)).await {
                 Ok(()) => has_failed = false,
-                Err(CompactionError::Write(error @ LogError::Failed(_))) => {
+                Err(CompactionError::Write(error)) if kept::is_uncertain(&error) => {
                     return Err(StopReason::failed(format!(
                         "cannot compact the buffer: {error}"
                     )));
@@ -190,11 +190,18 @@ impl BufferCompactor {
         let reach = sinks.iter().map(SinkNeeds::reach).min().unwrap_or(0);
         let mut until = self.checkpoint.end_of_unretained(reach).await.max(first);
 
+        let next_needed = |seq: u64| sinks.iter().map(|sink| sink.next_needed(seq)).min();
+        for damaged in self.buffer.kept().damaged().await {
+            // I6: it stays until each sink has reported it.
+            if next_needed(damaged.start).is_some_and(|seq| seq < damaged.end) {
+                return Err(CompactionError::Damaged(damaged));
+            }
+        }
+
         let mut seqs = self.buffer.kept().seqs().await;
         let stored = seqs.len() as u64;
         seqs.retain(|seq| sinks.iter().any(|sink| sink.needs(*seq)));
 
-        let next_needed = |seq: u64| sinks.iter().map(|sink| sink.next_needed(seq)).min();
         let mut from = first;
         while let Some(seq) = next_needed(from).filter(|seq| *seq < until) {
             if seqs.len() >= KEPT_MAX {
@@ -256,23 +263,40 @@ impl BufferCompactor {
 
         let bytes_max = WRITE_BYTES.min(self.buffer.log().batch_bytes_max() / 4);
         let mut seqs = plan.seqs.as_slice();
+        let mut unwritten: VecDeque<KeptRecord> = VecDeque::new();
         loop {
             let mut records: Vec<KeptRecord> = Vec::new();
             let mut bytes: usize = 0;
-            while !seqs.is_empty() && bytes < bytes_max {
-                for mut record in self.read(&mut seqs, bytes_max - bytes).await? {
-                    add_finished(&mut record, &plan.sinks);
-                    bytes += record.envelope.len();
-                    records.push(record);
+            loop {
+                while unwritten.is_empty() && !seqs.is_empty() {
+                    unwritten.extend(self.read(&mut seqs, bytes_max).await?);
                 }
+                let fits = |next: &mut KeptRecord| {
+                    records.is_empty() || bytes + next.envelope.len() <= bytes_max
+                };
+                let Some(mut record) = unwritten.pop_front_if(fits) else {
+                    break;
+                };
+                add_finished(&mut record, &plan.sinks);
+                bytes += record.envelope.len();
+                records.push(record);
             }
 
-            let until = seqs.first().copied().unwrap_or(plan.until);
-            kept.replace(until, &records).await?;
-            if seqs.is_empty() {
-                return Ok(());
-            }
+            let Some(next) = unwritten.front() else {
+                let frees_disk = self.frees_segment(plan.until);
+                return Ok(kept.replace(plan.until, &records, frees_disk).await?);
+            };
+            kept.replace(next.seq, &records, false).await?;
         }
+    }
+
+    /// Returns whether the buffer's stream has at least two segments' worth of messages below a number.
+    fn frees_segment(&self, until: u64) -> bool {
+        let log = self.buffer.log();
+        let (first, end) = self.buffer.bounds();
+        let bytes = log.stream_bytes(self.buffer.stream_id()).unwrap_or(0);
+        let freed = bytes / (end - first).max(1) * until.saturating_sub(first);
+        freed >= 2 * log.batch_bytes_max() as u64
     }
 
     /// Reads the first of some messages, and maybe more, and removes them from the list. One that a cursor has
@@ -292,7 +316,7 @@ impl BufferCompactor {
 
         let mut records = match self.buffer.kept().read(span.clone(), limit).await? {
             KeptRead::Records(records) => records,
-            KeptRead::Lost(lost) => return Err(CompactionError::Damaged(lost)),
+            KeptRead::Lost(lost) => return Err(CompactionError::Damaged(lost.from..lost.to)),
             KeptRead::Gap(until) => {
                 *seqs = &seqs[seqs.partition_point(|seq| *seq < until)..];
                 return Ok(Vec::new());
@@ -318,17 +342,18 @@ impl BufferCompactor {
         let mut reader = FileBufferReader::new(&self.buffer, from, None).without_renames();
         let entries = match reader.read(limit).await {
             Ok(BufferRead::Entries(entries)) => entries,
-            Ok(BufferRead::Lost(lost)) => return Err(CompactionError::Damaged(lost)),
+            Ok(BufferRead::Lost(lost)) => return Err(CompactionError::Damaged(lost.from..lost.to)),
             Err(_) if from < self.buffer.bounds().0 => Vec::new(),
             Err(error) => return Err(error.into()),
         };
 
+        let schemas = self.buffer.row_schemas().finder();
         let records = entries.into_iter().map(|entry| {
             let message = MessageEnvelope {
                 message: entry.message,
                 replay: entry.replay,
             };
-            KeptRecord::new(entry.seq, &message)
+            KeptRecord::new(entry.seq, &message, &schemas)
         });
         Ok(records.collect())
     }

@@ -67,6 +67,10 @@ impl FileBuffer {
         &self.kept
     }
 
+    pub(super) fn row_schemas(&self) -> &BufferRowSchemas {
+        &self.row_schemas
+    }
+
     /// Returns how much of its quota the workflow uses, with 1 for all.
     pub(crate) fn quota_share(&self) -> f64 {
         let usage = self.log().quota_usage(self.stream);

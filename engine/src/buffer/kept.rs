@@ -60,6 +60,8 @@ pub(crate) struct KeptMessages {
 struct KeptIndex {
     /// In the order of their messages.
     runs: VecDeque<KeptRun>,
+    /// The numbers that damaged records may have.
+    damaged: Vec<Range<u64>>,
     /// Whether a move was interrupted, and may or may not have happened.
     is_uncertain: bool,
 }
@@ -117,6 +119,7 @@ impl KeptMessages {
         let mut index = self.index.blocking_write();
         let mut finished = FinishedByJournal::new();
         let mut next_seq: u64 = 0;
+        let mut damaged_from: Option<u64> = None;
 
         for info in kept::streams(self.log.log(), &self.buffer_name) {
             let mut run = KeptRun::new(&info);
@@ -125,16 +128,25 @@ impl KeptMessages {
                 run.seqs.push_back(seq);
                 next_seq = seq + 1;
 
-                let Some(record) = record else { return Ok(()) };
+                let Some(record) = record else {
+                    damaged_from.get_or_insert(seq);
+                    return Ok(());
+                };
+                (index.damaged).extend(damaged_from.take().map(|from| from..seq));
                 for parts in &record.finished {
                     let ranges = finished.entry(parts.journal).or_default();
                     parts.changes(seq).for_each(|change| ranges.apply(change));
                 }
-                Ok(self.remember_replay(&record)?)
+                self.remember_replay(&record);
+                Ok(())
             })?;
             index.runs.push_back(run);
             self.moves.fetch_add(1, Ordering::SeqCst);
         }
+
+        let bounds = self.log.log().bounds(self.buffer);
+        let end = bounds.map_or(next_seq, |bounds| bounds.first.0);
+        index.damaged.extend(damaged_from.map(|from| from..end));
         Ok(finished)
     }
 
@@ -160,6 +172,11 @@ impl KeptMessages {
         let index = self.index.read().await;
         let runs = index.runs.iter();
         runs.flat_map(|run| run.seqs.iter().copied()).collect()
+    }
+
+    /// Returns the numbers that damaged records may have.
+    pub(super) async fn damaged(&self) -> Vec<Range<u64>> {
+        self.index.read().await.damaged.clone()
     }
 
     /// Reads the first of some messages, and those of the next `limit.records` numbers.
@@ -205,27 +222,35 @@ impl KeptMessages {
     }
 
     /// Appends records to the newest stream, and drops all other messages below `until`, in one write.
+    /// On a full disk, that uses the reserve only if it `frees_disk` (I8).
     ///
     /// # Durability
     /// The records are on disk when it returns.
-    pub(super) async fn replace(&self, until: u64, records: &[KeptRecord]) -> Result<(), LogError> {
+    pub(super) async fn replace(
+        &self,
+        until: u64,
+        records: &[KeptRecord],
+        frees_disk: bool,
+    ) -> Result<(), LogError> {
         for record in records {
-            // The reader has decoded it.
-            drop(self.remember_replay(record));
+            self.remember_replay(record);
         }
 
         let mut index = self.index.write().await;
         index.is_uncertain = true;
         let build = |batch: &mut Batch| index.add_move(self.buffer, until, records, batch);
-        let written = match self.log.write(build).await {
-            // I9: the quota that it frees must not be needed. The disk's reserve is left to deletes (I8).
-            Err(LogError::Full(AppendError::StreamFull { .. })) => {
-                self.log.write_reserved(build).await
-            }
-            written => written,
+        let mut written = self.log.write(build).await;
+        let needs_reserve = match &written {
+            Err(LogError::Full(AppendError::Full)) => frees_disk,
+            // I9: the quota that it frees must not be needed, and a message may precede a lower limit.
+            Err(LogError::Full(_) | LogError::Failed(AppendError::TooLarge { .. })) => true,
+            _ => false,
         };
+        if needs_reserve {
+            written = self.log.write_reserved(build).await;
+        }
 
-        index.is_uncertain = matches!(written, Err(LogError::Failed(_)));
+        index.is_uncertain = written.as_ref().is_err_and(is_uncertain);
         written?;
         index.follow_move(until, records);
         self.moves.fetch_add(1, Ordering::SeqCst);
@@ -254,12 +279,19 @@ impl KeptMessages {
         Ok(())
     }
 
-    fn remember_replay(&self, record: &KeptRecord) -> Result<(), WireError> {
-        if let Some(origin) = record.message()?.replay.and_then(|replay| replay.origin) {
+    fn remember_replay(&self, record: &KeptRecord) {
+        if let Some(origin) = record.replay_of() {
             self.replays.lock().insert(record.seq, origin);
         }
-        Ok(())
     }
+}
+
+/// Returns whether a failed write may have happened.
+pub(super) fn is_uncertain(error: &LogError) -> bool {
+    !matches!(
+        error,
+        LogError::Full(_) | LogError::Failed(AppendError::TooLarge { .. } | AppendError::TableFull)
+    )
 }
 
 impl KeptIndex {
@@ -279,8 +311,10 @@ impl KeptIndex {
         }
 
         let until = seqs.end.min(buffered_from);
+        // I6: any of a damaged range may have been a message.
+        let damaged = self.damaged.iter().find(|it| it.contains(&seqs.start));
         let Some((run, offset)) = self
-            .find(seqs.start)
+            .find(damaged.map_or(seqs.start, |damaged| damaged.start))
             .filter(|(run, at)| run.seqs[*at] < until)
         else {
             return Ok(KeptRead::Gap(until));
@@ -306,10 +340,10 @@ impl KeptIndex {
                 ..
             }) if log.space().is_ok() => {
                 let damaged = (to.0 - run.first).min(run.seqs.len() as u64) as usize;
-                let following = self.find(run.seqs[damaged - 1] + 1);
+                let following = self.find(run.seqs[damaged - 1].max(seqs.start) + 1);
                 Ok(KeptRead::Lost(LostRange {
                     stream: run.name.clone(),
-                    from: run.seqs[offset],
+                    from: run.seqs[offset].max(seqs.start),
                     to: following.map_or(until, |(run, at)| run.seqs[at].min(until)),
                     segment,
                     offset: at,
@@ -341,6 +375,7 @@ impl KeptIndex {
             run.seqs.drain(..count);
             run.first += count as u64;
         }
+        self.damaged.retain(|damaged| damaged.start >= until);
         let newest = &mut self.runs[0].seqs;
         newest.extend(records.iter().map(|record| record.seq));
     }

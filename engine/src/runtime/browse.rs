@@ -4,7 +4,10 @@ use std::ops::Range;
 
 use hermod_model::operations::MessagePreview;
 use hermod_sdk::Text;
-use hermod_wal::{AppendTicket, Batch, Log, LogReadLimit, ReadVisibility, Seq, StreamId};
+use hermod_wal::{
+    AppendTicket, Batch, Log, LogReadLimit, LogStreamInfo, LogStreamRecord, ReadVisibility, Seq,
+    StreamId,
+};
 use memchr::memmem::Finder;
 
 use super::{pipeline::Workflow, resend_target::ResendTargets};
@@ -16,6 +19,7 @@ use crate::{
     storage::{
         envelope::{self, MessageEnvelope, ReplayInfo, RowSchemaEncoding},
         epoch,
+        kept::{self, KeptRecord},
         log::{DataLog, LogError},
         resend_mark::ResendMark,
         row_records::RowRecords,
@@ -84,9 +88,9 @@ pub fn browse(log: &Log, workflow: &str, filter: &BrowseFilter) -> Option<Browse
     let low = filter.from_ms.map_or(first, seq_at);
     let high = filter.until_ms.map_or(end, seq_at);
     let mut high = filter.before.map_or(high, |before| before.min(high));
+    let kept = kept::streams(log, &name);
     let search = BufferSearch {
         log,
-        stream,
         row_schemas: BufferRowSchemas::new(log.clone(), name.into()),
         rows: RowRecords::new(log, stream),
         finder: filter.contains.as_deref().map(Finder::new),
@@ -103,7 +107,7 @@ pub fn browse(log: &Log, workflow: &str, filter: &BrowseFilter) -> Option<Browse
     let mut bytes_scanned = 0;
     while high > low && page.messages.len() < filter.limit && bytes_scanned < SCAN_BYTES_MAX {
         let from = high.saturating_sub(CHUNK).max(low);
-        let mut chunk = search.read(from..high, &mut bytes_scanned);
+        let mut chunk = search.read(stream, from..high, Some, &mut bytes_scanned);
         chunk.reverse();
         let remaining = filter.limit - page.messages.len();
         high = match chunk.get(remaining.saturating_sub(1)) {
@@ -114,12 +118,17 @@ pub fn browse(log: &Log, workflow: &str, filter: &BrowseFilter) -> Option<Browse
         page.messages.extend(chunk);
     }
     page.next = (high > low).then_some(high);
+
+    if page.next.is_none() && low == first {
+        page.next = kept.iter().rev().find_map(|stream| {
+            search.add_kept(stream, high, filter, &mut page.messages, &mut bytes_scanned)
+        });
+    }
     Some(page)
 }
 
 struct BufferSearch<'a> {
     log: &'a Log,
-    stream: StreamId,
     row_schemas: BufferRowSchemas,
     rows: RowRecords<'a>,
     finder: Option<Finder<'a>>,
@@ -127,9 +136,55 @@ struct BufferSearch<'a> {
 }
 
 impl BufferSearch<'_> {
-    /// Reads the matching messages in a sequence range, in order. Skips damaged records, which the
-    /// workflow has already reported.
-    fn read(&self, seqs: Range<u64>, bytes_scanned: &mut usize) -> Vec<BufferedMessage> {
+    /// Adds matches from before a sequence number that compaction has kept. Returns where the next page
+    /// begins, if this one is full.
+    fn add_kept(
+        &self,
+        stream: &LogStreamInfo,
+        before: u64,
+        filter: &BrowseFilter,
+        messages: &mut Vec<BufferedMessage>,
+        bytes_scanned: &mut usize,
+    ) -> Option<u64> {
+        let times = filter.from_ms.unwrap_or(i64::MIN)..filter.until_ms.unwrap_or(i64::MAX);
+        let select = |record: LogStreamRecord| {
+            let kept = KeptRecord::decode(&record.payload).ok()?;
+            let ingested = envelope::read_ingest_time(&kept.envelope)?;
+            times.contains(&ingested.ms).then_some(LogStreamRecord {
+                seq: Seq(kept.seq),
+                payload: kept.envelope,
+            })
+        };
+
+        let mut high = kept::position_of(self.log, stream, before);
+        while high > stream.first.0 {
+            if *bytes_scanned >= SCAN_BYTES_MAX {
+                let last = kept::seq_at(self.log, stream, high - 1..stream.next.0);
+                return Some(last.map_or(before, |last| last + 1));
+            }
+
+            let from = high.saturating_sub(CHUNK).max(stream.first.0);
+            let chunk = self.read(stream.id, from..high, select, bytes_scanned);
+            for message in chunk.into_iter().rev() {
+                if messages.len() >= filter.limit {
+                    return Some(message.seq + 1);
+                }
+                messages.push(message);
+            }
+            high = from;
+        }
+        None
+    }
+
+    /// Reads the matching messages in a range of a stream, in order. `select` returns a record as the
+    /// buffer would have it. Skips damaged records, which the workflow has already reported.
+    fn read(
+        &self,
+        stream: StreamId,
+        seqs: Range<u64>,
+        select: impl Fn(LogStreamRecord) -> Option<LogStreamRecord>,
+        bytes_scanned: &mut usize,
+    ) -> Vec<BufferedMessage> {
         let mut messages = Vec::new();
         let mut next = seqs.start;
         while next < seqs.end {
@@ -139,13 +194,14 @@ impl BufferSearch<'_> {
             };
             let records = self
                 .log
-                .read(self.stream, Seq(next), limit, ReadVisibility::Durable);
+                .read(stream, Seq(next), limit, ReadVisibility::Durable);
             let Ok(records) = records else {
                 next += 1;
                 continue;
             };
             let Some(last) = records.last() else { break };
             next = last.seq.0 + 1;
+            let records = records.into_iter().filter_map(&select).collect();
             for record in self.rows.resolve(records, &self.row_schemas) {
                 *bytes_scanned += record.payload.len();
                 let is_match = self.is_match(&record.payload);

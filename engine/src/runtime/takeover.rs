@@ -242,7 +242,8 @@ pub(crate) async fn take_over(
         record_owner(plan, epoch, latest, ownership, batch);
         if let WorkflowBuffer::File(file) = &buffer {
             // Retained messages still need their row schemas.
-            if low == end && (plan.options.retention.is_none() || file.bounds().0 == end) {
+            let retains = plan.options.retention.is_some() && file.bounds().0 < end;
+            if low == end && !retains && file.kept().bytes() == 0 {
                 row_schemas::remove_all(log.log(), file.name(), batch);
             }
             record_buffer(plan, file, epoch, &cursors, batch);

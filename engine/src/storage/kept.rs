@@ -1,10 +1,12 @@
 //! The stored form of a message that compaction has moved out of a buffer. See `docs/formats/contents.md`.
 
+use std::ops::Range;
+
 use bytes::Bytes;
-use hermod_wal::{Log, LogStreamInfo};
+use hermod_wal::{Log, LogReadLimit, LogStreamInfo, ReadVisibility, Seq};
 
 use super::{
-    envelope::{self, MessageEnvelope, RowSchemaEncoding},
+    envelope::{self, MessageEnvelope, ReplayOf, RowSchemaEncoding, RowSchemaResolver},
     keys,
     settled::{RecordId, SettledChange},
     wire::{WireError, WireFieldReader},
@@ -17,7 +19,7 @@ pub(crate) struct KeptRecord {
     pub(crate) seq: u64,
     /// I4: a queue must not get these again, because later messages of their keys may be gone.
     pub(crate) finished: Vec<FinishedParts>,
-    /// The message, with its row schema.
+    /// The message, as the buffer stores it.
     pub(crate) envelope: Bytes,
 }
 
@@ -33,15 +35,17 @@ pub(crate) struct FinishedParts {
 }
 
 impl KeptRecord {
-    pub(crate) fn new(seq: u64, message: &MessageEnvelope) -> Self {
+    pub(crate) fn new(seq: u64, stored: &MessageEnvelope, schemas: RowSchemaResolver<'_>) -> Self {
+        let MessageEnvelope { message, replay } = stored;
+        let is_registered = (message.row()).is_some_and(|row| schemas(row.shape().id()).is_some());
+        let encoding = if is_registered && replay.is_none() {
+            RowSchemaEncoding::ById
+        } else {
+            RowSchemaEncoding::Inline
+        };
+
         let mut bytes = Vec::new();
-        let replay = message.replay.as_ref();
-        envelope::encode(
-            &message.message,
-            replay,
-            RowSchemaEncoding::Inline,
-            &mut bytes,
-        );
+        envelope::encode(message, replay.as_ref(), encoding, &mut bytes);
         Self {
             seq,
             finished: Vec::new(),
@@ -49,8 +53,12 @@ impl KeptRecord {
         }
     }
 
-    pub(crate) fn message(&self) -> Result<MessageEnvelope, WireError> {
+    /// Returns the dead letter that it was replayed from. A replay has its own row schema.
+    pub(crate) fn replay_of(&self) -> Option<ReplayOf> {
         envelope::decode(&self.envelope, &|_| None)
+            .ok()?
+            .replay?
+            .origin
     }
 
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
@@ -112,6 +120,31 @@ pub(crate) fn streams(log: &Log, buffer_stream: &str) -> Vec<LogStreamInfo> {
     streams
 }
 
+/// Returns the position of a stream's first record from a sequence number on. Blocks on disk I/O.
+pub(crate) fn position_of(log: &Log, stream: &LogStreamInfo, seq: u64) -> u64 {
+    let mut unknown = stream.first.0..stream.next.0;
+    while !unknown.is_empty() {
+        let middle = unknown.start.midpoint(unknown.end);
+        match seq_at(log, stream, middle..unknown.end) {
+            Some(found) if found < seq => unknown.start = middle + 1,
+            _ => unknown.end = middle,
+        }
+    }
+    unknown.start
+}
+
+/// Returns the sequence number of the first readable record at some positions. Blocks on disk I/O.
+pub(crate) fn seq_at(log: &Log, stream: &LogStreamInfo, mut positions: Range<u64>) -> Option<u64> {
+    let limit = LogReadLimit {
+        records: 1,
+        bytes: 1,
+    };
+    positions.find_map(|position| {
+        let records = log.read(stream.id, Seq(position), limit, ReadVisibility::Durable);
+        Some(KeptRecord::decode(&records.ok()?.pop()?.payload).ok()?.seq)
+    })
+}
+
 /// Returns below which sequence number no cursor of a buffer can be, given the first one of its own stream.
 pub(crate) fn lowest_cursor(log: &Log, buffer_stream: &str, first: u64) -> u64 {
     let mut streams = streams(log, buffer_stream).into_iter();
@@ -134,7 +167,7 @@ mod tests {
             message: Message::new("id", "{}").with_key("k"),
             replay: None,
         };
-        let mut record = KeptRecord::new(7, &message);
+        let mut record = KeptRecord::new(7, &message, &|_| None);
         record.finished.push(FinishedParts {
             journal: 3,
             digest: 4,
@@ -156,6 +189,6 @@ mod tests {
 
         let decoded = KeptRecord::decode(&bytes.into()).unwrap();
         assert_eq!(decoded, record);
-        assert_eq!(decoded.message(), Ok(message));
+        assert_eq!(envelope::decode(&decoded.envelope, &|_| None), Ok(message));
     }
 }

@@ -124,11 +124,15 @@ impl FileBufferReader {
             KeptRead::Buffered => return Ok(None),
             KeptRead::Lost(lost) => return Ok(Some(BufferRead::Lost(lost))),
             KeptRead::Gap(until) => vec![message_for_no_sink(until - 1)],
-            KeptRead::Records(records) => records
-                .iter()
-                .map(|record| Ok(self.entry(record.seq, record.message()?)))
-                .collect::<Result<_, WireError>>()
-                .map_err(|error| self.unreadable_error(error))?,
+            KeptRead::Records(records) => {
+                let find_schema = self.row_schemas.finder();
+                let entries = records.iter().map(|record| {
+                    let envelope = envelope::decode(&record.envelope, &find_schema)?;
+                    Ok(self.entry(record.seq, envelope))
+                });
+                let entries: Result<_, WireError> = entries.collect();
+                entries.map_err(|error| self.unreadable_error(error))?
+            }
         };
         Ok(Some(BufferRead::Entries(entries)))
     }

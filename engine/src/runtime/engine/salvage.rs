@@ -77,6 +77,9 @@ pub async fn salvage(
         let mut kept = kept::streams(copy, &backlog.stream);
         // They precede the buffer's stream, so they are shared if its first record is.
         let is_shared = shared > stored_range(copy, &backlog.stream).start;
+        for stream in kept.iter_mut().filter(|_| !is_shared) {
+            stream.first = Seq(shared_end(copy, surviving, &stream.name).await?);
+        }
         kept.retain(|stream| !is_shared && stream.first < stream.next);
 
         let buffered = backlog.cursor.max(shared)..backlog.end;

@@ -3,13 +3,13 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use hermod_engine::{
-    AcknowledgmentLevel, BufferPlan, Workflow,
+    AcknowledgmentLevel, BrowseFilter, BufferPlan, Workflow, browse,
     internal::{
         EngineLimits, GatedFormat, QueueRequest, QueueResponse, ReceiptUpdate, ReceiveOptions,
         ReceivedMessage,
     },
 };
-use hermod_sdk::{Message, RequestUnit};
+use hermod_sdk::{Column, ColumnKind, Message, RequestUnit, RowMetadata, RowSchema};
 use hermod_testkit::{is_long_run, sweep_seeds};
 use hermod_wal::disk::SimDisk;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
@@ -156,6 +156,79 @@ fn i13_kept_messages_expire_by_their_age() {
     scenario.run(async |workflow| {
         let dropped = || workflow.flows()[0].queue.map(|queue| queue.dropped);
         until(workflow, || dropped() == Some(3)).await;
+    });
+}
+
+#[test]
+fn i9_kept_rows_take_no_more_space_and_can_be_searched() {
+    let mut scenario = scenario(20, 0, |queue| queue.max_backlog_bytes = Some(50_000));
+    scenario.limits.parked_keys = 0;
+    let columns = (0..200).map(|n| Column::new(format!("column_{n}"), ColumnKind::Json));
+    let schema = RowMetadata::new(RowSchema::new(columns.collect()));
+    let row = |n: usize| {
+        let message = Message::new(n.to_string(), json!({"n": n}).to_string());
+        message.with_key(n.to_string()).with_row(schema.clone())
+    };
+    scenario.source.add((0..20).map(row));
+
+    let mut postponed = Vec::new();
+    scenario.run(async |workflow| {
+        postponed = receive_exactly(workflow, 20).await;
+        delete_large(&scenario, workflow, 1).await;
+        sleep(COMPACTION).await;
+    });
+    assert_eq!(stored(&scenario), [0, 20]);
+
+    let log = open_log(scenario.dir.path());
+    let mut filter = BrowseFilter {
+        contains: Some(r#""n":1"#.to_owned()),
+        limit: 4,
+        ..BrowseFilter::default()
+    };
+    let mut found = Vec::new();
+    while found.is_empty() || filter.before.is_some() {
+        let page = browse(&log, "w", &filter).unwrap();
+        assert!(!page.messages.is_empty());
+        found.extend(page.messages.iter().map(|message| message.seq));
+        filter.before = page.next;
+    }
+    assert_eq!(found, [19, 18, 17, 16, 15, 14, 13, 12, 11, 10, 1]);
+    log.close().unwrap();
+
+    scenario.run(async |workflow| {
+        update_all(workflow, &postponed, Some(Duration::ZERO)).await;
+        receive_exactly(workflow, 20).await;
+    });
+}
+
+#[test]
+fn i6_a_damaged_kept_message_is_reported() {
+    let mut scenario = scenario(9, 0, |_| ());
+    scenario.limits.parked_keys = 0;
+    scenario.disk.replace(Some(SimDisk::new(1)));
+    scenario.run(async |workflow| {
+        delete_large(&scenario, workflow, 3).await;
+        let postponed = Message::new("3", "to be damaged").with_key("postponed");
+        scenario.source.add([postponed]);
+        receive_exactly(workflow, 1).await;
+        delete_large(&scenario, workflow, 3).await;
+        sleep(COMPACTION).await;
+        delete_large(&scenario, workflow, 1).await;
+    });
+
+    let disk = scenario.disk.borrow().clone().unwrap();
+    for path in disk.segments() {
+        disk.change(&path, |bytes| {
+            while let Some(at) = bytes.windows(13).position(|it| it == b"to be damaged") {
+                bytes[at] ^= 1;
+            }
+        });
+    }
+
+    scenario.run(async |workflow| {
+        until(workflow, || workflow.status().buffered == 0).await;
+        assert_eq!(workflow.status().dead_letters, Some(1));
+        delete_large(&scenario, workflow, 1).await;
     });
 }
 
