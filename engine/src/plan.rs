@@ -38,7 +38,7 @@ pub(crate) use options::{
     BufferLocation, IdempotencyPlan, RetentionPlan, SafetyChecks, SinkOptions, VerificationPlan,
     WorkflowOptions,
 };
-pub(crate) use ordering_key::OrderingKey;
+pub(crate) use ordering_key::{KEYLESS, OrderingKey};
 pub(crate) use released::encoded_option_keys;
 pub(crate) use report::ValidationReport;
 pub(crate) use section::{

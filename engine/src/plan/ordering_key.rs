@@ -6,6 +6,30 @@ use super::{
     ExecutionPlan, GraphDocument, KeySettings, LaneKey, LaneRoute, SafetyChecks, SinkPlan,
 };
 
+/// The queue of the messages that have no key.
+pub(crate) const KEYLESS: u64 = 0;
+
+/// The types of steps whose outputs always have the message key of their input.
+const KEY_PRESERVING_STEPS: [&str; 17] = [
+    "condition",
+    "convert",
+    "drop_fields",
+    "filter",
+    "foreach",
+    "log",
+    "lookup",
+    "lua",
+    "mapping",
+    "mask",
+    "pivot",
+    "rename",
+    "router",
+    "sample",
+    "switch",
+    "unpivot",
+    "validate",
+];
+
 #[derive(Clone)]
 pub(crate) struct OrderingKey {
     pub(crate) lanes: LaneKey,
@@ -37,6 +61,31 @@ impl ExecutionPlan {
             fingerprint(format!("{}/{definition}", sink.id).as_bytes())
         });
         Some(definitions.fold(fingerprint(graph.to_string().as_bytes()), u64::wrapping_add))
+    }
+
+    /// Like [`Self::handover_definition`], but the same for all steps that leave the message key alone.
+    /// Returns `None` if a step may change it, or if a sink's keys are something else.
+    pub(crate) fn message_key_definition(
+        &self,
+        steps: &GraphDocument,
+        settings: &KeySettings,
+    ) -> Option<u64> {
+        let mut lanes = self.sinks.iter().filter_map(|sink| self.lanes_of(sink));
+        let mut others = steps.nodes.clone();
+        others.retain(|step| !KEY_PRESERVING_STEPS.contains(&step.kind.as_str()));
+        if lanes.any(|lanes| lanes.key != LaneKey::Key)
+            || others
+                .iter()
+                .any(|step| !matches!(step.kind.as_str(), "source" | "sink"))
+        {
+            return None;
+        }
+
+        let endpoints = GraphDocument {
+            nodes: others,
+            edges: Vec::new(),
+        };
+        self.handover_definition(&endpoints, settings)
     }
 
     /// Returns whether a sink stands for a stateful step.

@@ -260,6 +260,45 @@ fn i13_edits_during_a_handover_hold_only_the_keys_that_they_give_to_the_backlog(
 }
 
 #[test]
+fn i13_an_edit_that_cannot_change_keys_needs_no_former_owner() {
+    for (shard_key, expected) in [("key", vec![1, 11]), ("team", vec![1])] {
+        let service = KeyedService::new(RequestUnit::Message, 1000);
+        let mut scenario = KeyedScenario::new(&service, 0, 4);
+        scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+        scenario.set_edition(3);
+        scenario.set("shard_key", shard_key);
+        let keyed = |n, team: &'static str| message(n, team).with_key(team);
+        scenario.source.add([keyed(0, "A"), keyed(1, "B")]);
+        service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
+
+        let next_dir = tempfile::tempdir().unwrap();
+        let logs = [scenario.dir.path(), next_dir.path()].map(open_log);
+        runtime().block_on(with_ticking_clock(async {
+            let engines = (logs.each_ref()).map(|log| limits::engine(log, scenario.limits));
+            let ownership = MemoryCheckpointStore::default().ownership(1, 1);
+            let first = engines[0].start_owned(scenario.plan.clone(), ownership);
+            let first = first.await.unwrap();
+            until(&first, || first.flows()[0].parked == 1).await;
+            first.drain(Duration::from_secs(5)).await;
+            service.state().in_flight.clear();
+            assert!(first.backlog_keys().await.is_some());
+
+            set_steps(&mut scenario, &[".v = 2"]);
+            let source = MemorySource::new([keyed(10, "A"), keyed(11, "B")]);
+            scenario.plan.source = pull_source(&source);
+            let mut ownership = MemoryCheckpointStore::default().ownership(2, 2);
+            ownership.replica = Arc::new(FormerOwner::new(first));
+            let next = engines[1].start_owned(scenario.plan.clone(), ownership);
+            let next = next.await.unwrap();
+            until(&next, || next.status().next == 2).await;
+            until(&next, || service.state().accepted.len() >= expected.len()).await;
+            sleep(Duration::from_mins(1)).await;
+            assert_eq!(service.state().accepted, expected);
+        }));
+    }
+}
+
+#[test]
 fn i13_edits_that_a_former_owner_has_missed_hold_only_the_keys_that_they_give_to_its_backlog() {
     let service = KeyedService::new(RequestUnit::Message, 1000);
     let mut scenario = KeyedScenario::new(&service, 0, 4);

@@ -30,6 +30,9 @@ use crate::{
 /// Wall-clock limit for a run. Only a hung run reaches it.
 const RUN_TIMEOUT: Duration = hermod_testkit::WAIT_TIMEOUT;
 
+/// Wall-clock limit for anything on the ticking clock, including a drain without a deadline.
+const HANG_TIMEOUT: Duration = Duration::from_mins(5);
+
 /// A deadline that is never reached.
 const NO_DEADLINE: Duration = Duration::from_hours(10_000);
 
@@ -379,14 +382,15 @@ fn random_behavior(rng: &mut StdRng) -> SinkBehavior {
 /// Runs a future while the paused clock auto-advances by at most one tick at a time. The engine
 /// waits for disk I/O, which the clock does not know about and would otherwise skip far ahead of.
 pub(super) async fn with_ticking_clock<T>(future: impl Future<Output = T>) -> T {
+    let started = Instant::now();
     let ticks = async {
-        loop {
+        while started.elapsed() < HANG_TIMEOUT || hermod_testkit::is_long_run() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
     tokio::select! {
         output = future => output,
-        () = ticks => unreachable!("the ticking loop never ends"),
+        () = ticks => panic!("the run hangs"),
     }
 }
 

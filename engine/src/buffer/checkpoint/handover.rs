@@ -9,7 +9,10 @@ use std::{
 };
 
 use super::Checkpointer;
-use crate::buffer::ownership::{BacklogKeys, PositionReplica};
+use crate::{
+    buffer::ownership::{BacklogKeys, PositionReplica},
+    plan::KEYLESS,
+};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -20,6 +23,22 @@ pub(crate) struct HandoverTerms {
     pub(crate) needed: BTreeSet<u64>,
     /// Those for which this run finds the keys of its parked messages.
     pub(crate) offered: BTreeSet<u64>,
+    /// Set if all messages in the buffer go by the key that their source gave them, whatever the steps.
+    pub(crate) message_keys: Option<u64>,
+}
+
+impl HandoverTerms {
+    /// Returns which keys of a sink must wait for former owners, if that is known.
+    fn keys_to_hold(&self, earlier: &BacklogKeys, sink: &str) -> Option<BTreeSet<u64>> {
+        if let Some(keys) = earlier.of(sink, &self.needed) {
+            return Some(keys.clone());
+        }
+
+        // A former owner that is down has not tried an edit. Other steps can still change whether the sink
+        // orders a message by its key (I4).
+        let keys = earlier.of(sink, &[self.message_keys?].into())?;
+        (!keys.contains(&KEYLESS)).then(|| keys.iter().copied().chain([KEYLESS]).collect())
+    }
 }
 
 impl Checkpointer {
@@ -58,8 +77,8 @@ impl Checkpointer {
                 && let Some(terms) = &self.handover
             {
                 for (index, sink) in self.sinks.iter().enumerate() {
-                    if let Some(keys) = earlier.of(sink, &terms.needed) {
-                        self.progress.set_earlier_keys(index, keys.clone());
+                    if let Some(keys) = terms.keys_to_hold(&earlier, sink) {
+                        self.progress.set_earlier_keys(index, keys);
                     }
                 }
             }

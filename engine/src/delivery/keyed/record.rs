@@ -7,8 +7,7 @@ use tokio::time::Instant;
 
 use crate::{delivery::reload::digest_of, storage::settled::RecordId};
 
-/// The queue of the messages that have no key.
-pub(in crate::delivery) const KEYLESS: u64 = 0;
+pub(in crate::delivery) use crate::plan::KEYLESS;
 
 /// The queue of the barriers. It never exists together with another.
 pub(in crate::delivery) const BARRIERS: u64 = 1;

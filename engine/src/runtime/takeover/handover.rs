@@ -77,16 +77,26 @@ pub(super) fn terms(
     history: &KeyHistory,
     oldest: u64,
 ) -> Option<HandoverTerms> {
-    let definitions = |seqs: RangeInclusive<u64>| -> Option<BTreeSet<u64>> {
+    type Definition = fn(&ExecutionPlan, &GraphDocument, &KeySettings) -> Option<u64>;
+
+    let definitions = |of: Definition, seqs: RangeInclusive<u64>| -> Option<BTreeSet<u64>> {
         let changes = graphs.changes().chain(history.changes());
         changes
             .filter(|from| seqs.contains(from))
             .chain([*seqs.start()])
-            .map(|seq| plan.handover_definition(graphs.steps_at(seq)?, history.settings_at(seq)))
+            .map(|seq| of(plan, graphs.steps_at(seq)?, history.settings_at(seq)))
             .collect()
     };
+
+    let own = oldest..=LAST_OWN_SEQ;
+    let message_keys = definitions(ExecutionPlan::message_key_definition, own.clone())
+        .filter(|definitions| definitions.len() == 1)
+        .and_then(|mut definitions| definitions.pop_first());
+    let mut offered = definitions(ExecutionPlan::handover_definition, LAST_OWN_SEQ..=u64::MAX)?;
+    offered.extend(message_keys);
     Some(HandoverTerms {
-        needed: definitions(oldest..=LAST_OWN_SEQ)?,
-        offered: definitions(LAST_OWN_SEQ..=u64::MAX)?,
+        needed: definitions(ExecutionPlan::handover_definition, own)?,
+        offered,
+        message_keys,
     })
 }
