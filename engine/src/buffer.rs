@@ -18,6 +18,7 @@ pub(crate) mod former_offsets;
 pub(crate) mod former_steps;
 pub(crate) mod intents;
 pub(crate) mod kept;
+pub(crate) mod key_history;
 pub(crate) mod migration;
 pub(crate) mod orphaned;
 pub(crate) mod outcomes;

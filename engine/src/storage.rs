@@ -11,7 +11,6 @@ pub(crate) mod epoch;
 pub(crate) mod failure_clocks;
 pub(crate) mod held;
 pub(crate) mod kept;
-pub(crate) mod key_history;
 pub(crate) mod keys;
 pub(crate) mod log;
 pub(crate) mod parked;

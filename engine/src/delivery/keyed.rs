@@ -48,8 +48,8 @@ use super::{
 };
 use crate::{
     buffer::{
-        LostRange, attempts::StoredAttempts, checkpoint::Checkpointer, parking::ParkingLot,
-        progress::ProgressMark,
+        LostRange, attempts::StoredAttempts, checkpoint::Checkpointer, key_history::KeyHistory,
+        parking::ParkingLot, progress::ProgressMark,
     },
     plan::SinkOptions,
     primitives::{
@@ -58,7 +58,6 @@ use crate::{
         request_pool::{FailureClass, PoolOptions},
         stop::StopReason,
     },
-    storage::key_history::KeyHistory,
 };
 use attempt::TaskOutput;
 use feed::FeedRequests;

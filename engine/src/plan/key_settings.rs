@@ -17,7 +17,7 @@ const KEY_OPTIONS: [&str; 4] = ["key", "key_field", "key_header", "key_metadata"
 pub(crate) struct KeySettings {
     /// It is 0 if there are none.
     pub(crate) fingerprint: u64,
-    /// By the ID of each source's step. Release 0.5.0 stored only the fingerprint.
+    /// By the ID of each source's step, if any has settings. Release 0.5.0 stored only the fingerprint.
     pub(crate) sources: BTreeMap<String, SourceKey>,
 }
 

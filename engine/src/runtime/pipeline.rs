@@ -49,6 +49,7 @@ use crate::{
         attempts::StoredAttempts,
         checkpoint::Checkpointer,
         intents::{IntentDirectory, SinkIntents},
+        key_history::KeyHistory,
         ownership::PositionReplica,
         parking::ParkingLot,
         progress::DeliveryProgress,
@@ -84,7 +85,7 @@ use crate::{
         stop::StopReason, tasks::TaskGroup,
     },
     state::{OperatorRunner, StateRewrites},
-    storage::{key_history::KeyHistory, log::DataLog},
+    storage::log::DataLog,
 };
 
 pub use outcome::{DrainOutcome, WorkflowOutcome};

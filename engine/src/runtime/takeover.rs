@@ -18,6 +18,7 @@ use crate::{
     buffer::{
         FileBuffer, RingBuffer, RingLimits, WorkflowBuffer,
         former_steps::FormerSteps,
+        key_history::KeyHistory,
         orphaned::{self, FencedBufferOutcome},
         ownership::{PositionReplica, WorkflowOwnership},
         parking::recovery::RecoveredProgress,
@@ -27,8 +28,7 @@ use crate::{
     graph::{CompiledGraph, GraphTarget},
     plan::{BufferPlan, ExecutionPlan, GraphDocument},
     storage::{
-        cursor::StoredCursor, epoch, kept, key_history::KeyHistory, keys, log::DataLog, parked,
-        row_schemas, source_position,
+        cursor::StoredCursor, epoch, kept, keys, log::DataLog, parked, row_schemas, source_position,
     },
 };
 use handover::OtherOwners;

@@ -234,6 +234,10 @@ fn key_settings(sources: &[DeclaredConnector<SourcePlan>], steps: &[&StepDocumen
             }
         }
     }
+
+    if settings.fingerprint == 0 {
+        settings.sources.clear();
+    }
     settings
 }
 

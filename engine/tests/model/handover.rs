@@ -346,13 +346,20 @@ fn i13_edits_that_a_former_owner_has_missed_hold_only_the_keys_that_they_give_to
         let next = next.unwrap();
         *former.run.lock().unwrap() = drain_orphan(&engines[0], &scenario, &versions).await;
         let healthy: Vec<usize> = [1].into_iter().chain((21..100).step_by(10)).collect();
-        until(&next, || service.state().accepted.len() >= healthy.len()).await;
+        // A run that was stopped may have delivered some already.
+        let accepted = || {
+            let mut seen = BTreeSet::new();
+            let mut numbers = service.state().accepted.clone();
+            numbers.retain(|n| seen.insert(*n));
+            numbers
+        };
+        until(&next, || accepted().len() >= healthy.len()).await;
         sleep(Duration::from_secs(10)).await;
-        assert_eq!(service.state().accepted, healthy);
+        assert_eq!(accepted(), healthy);
 
         service.fail(|_| None);
-        until(&next, || service.state().accepted.len() == 18).await;
+        until(&next, || accepted().len() == 18).await;
         let held: Vec<usize> = [0].into_iter().chain((20..100).step_by(10)).collect();
-        assert_eq!(service.state().accepted[healthy.len()..], held);
+        assert_eq!(accepted()[healthy.len()..], held);
     }));
 }

@@ -4,14 +4,13 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use crate::{
-    buffer::BufferEntry,
+    buffer::{BufferEntry, key_history::KeyHistory},
     delivery::{
         SinkDelivery,
         reload::{StepOutputs, rehearse},
     },
     plan::{LaneKey, UnknownKey},
     primitives::stop::StopReason,
-    storage::key_history::KeyHistory,
 };
 
 pub(super) struct KeyEdits {

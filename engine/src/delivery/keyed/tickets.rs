@@ -9,10 +9,7 @@ use super::{
     edits::KeyEdits,
     record::{Body, KeyEra, QueuedRecord, RecordTicket, Reload, Trouble},
 };
-use crate::{
-    delivery::SinkDelivery,
-    storage::{key_history::KeyHistory, settled::RecordId},
-};
+use crate::{buffer::key_history::KeyHistory, delivery::SinkDelivery, storage::settled::RecordId};
 
 pub(super) struct TicketIssuer {
     delivery: Arc<SinkDelivery>,

@@ -7,10 +7,9 @@ use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc};
 
 use super::{compile, graph_versions::GraphHistory};
 use crate::{
-    buffer::{checkpoint::HandoverTerms, ownership::PositionReplica},
+    buffer::{checkpoint::HandoverTerms, key_history::KeyHistory, ownership::PositionReplica},
     delivery::dispatcher::GraphVersions,
     plan::{ExecutionPlan, GraphDocument, KeySettings, WorkflowPlan},
-    storage::key_history::KeyHistory,
 };
 
 /// I9: how many versions an orphaned buffer rehearses. The store keeps 100.

@@ -10,8 +10,10 @@ use std::{collections::BTreeMap, ops::Range};
 
 use hermod_wal::{Batch, Log};
 
-use super::keys;
-use crate::plan::{KeySettings, SourceKey};
+use crate::{
+    plan::{KeySettings, SourceKey},
+    storage::keys,
+};
 
 /// A register holds 64 KiB. Settings that do not fit are known only by their fingerprints.
 const SETTINGS_BYTES_MAX: usize = 60 << 10;
