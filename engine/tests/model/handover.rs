@@ -121,15 +121,14 @@ fn play(seed: u64) {
     let bad: BTreeSet<usize> = (0..rng.random_range(1..4))
         .map(|_| rng.random_range(1..6))
         .collect();
-    let mut untried = bad.clone();
     let is_bad = move |n: &usize| bad.contains(&(n % KEYS));
     let healthy: Vec<usize> = (0..100).filter(|n| !is_bad(n)).collect();
     let fails = is_bad.clone();
     service.fail(move |numbers| {
-        untried.retain(|key| numbers.iter().any(|n| n % KEYS != *key));
-        // A key's refusals look like an outage, unless a success follows one of them.
-        let is_early = numbers.contains(&49) && !untried.is_empty();
-        (is_early || numbers.iter().any(|n| *n < 50 && fails(n))).then_some(Answered)
+        numbers
+            .iter()
+            .any(|n| *n < 50 && fails(n))
+            .then_some(Answered)
     });
 
     let next_dir = tempfile::tempdir().unwrap();
