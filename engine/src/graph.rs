@@ -13,6 +13,7 @@ mod operator_inputs;
 mod passthrough;
 mod position;
 mod predicate;
+mod reach;
 pub(crate) mod routes;
 mod schema_gate;
 mod script;
@@ -178,7 +179,9 @@ impl CompiledGraph {
     pub(crate) fn volatile_reads(&self, id: &str) -> usize {
         let index = self.step_infos.iter().position(|info| info.id == id);
         match index.map(|index| &self.steps[index].action) {
-            Some(StepAction::Transform(step) | StepAction::Reshape(step)) => step.volatile_reads(),
+            Some(StepAction::Transform(step) | StepAction::Reshape(step, _)) => {
+                step.volatile_reads()
+            }
             _ => 0,
         }
     }
@@ -304,7 +307,7 @@ impl CompiledGraph {
     /// Returns whether evaluating a message again gives the same output, and does nothing else.
     pub(crate) fn is_reproducible(&self) -> bool {
         let is_volatile = |step: &CompiledStep| match &step.action {
-            StepAction::Transform(step) | StepAction::Reshape(step) => step.volatile_reads() > 0,
+            StepAction::Transform(step) | StepAction::Reshape(step, _) => step.volatile_reads() > 0,
             // A registry's schema may change.
             StepAction::Sink(_, encoder) => encoder.is_some(),
             _ => false,

@@ -8,6 +8,7 @@ pub(crate) mod deletion;
 mod discarded_buffers;
 pub(crate) mod edits;
 mod former_offsets;
+pub(crate) mod former_owners;
 pub(crate) mod grpc_sources;
 pub(crate) mod handover;
 pub(crate) mod ordering;

@@ -52,6 +52,8 @@ pub(crate) struct FlowControl {
     /// How many batches ran out of retries since the last success.
     exhausted: AtomicU32,
     keyed: Mutex<KeyedFlow>,
+    /// When a later owner of the workflow sent its latest request that has succeeded.
+    later_owners_success: Mutex<Option<Instant>>,
     /// How many messages a queue has dropped in this run, and when it last did.
     drops: Mutex<(u64, Option<u64>)>,
     /// Set once a queue takes requests.
@@ -65,6 +67,7 @@ pub(super) struct KeyedFlow {
     pub(super) requests_max: Option<usize>,
     pub(super) bottleneck: Option<String>,
     pub(super) queue: Option<QueueDepth>,
+    pub(super) last_success: Option<Instant>,
 }
 
 impl FlowControl {
@@ -82,6 +85,7 @@ impl FlowControl {
             step_eviction: Eviction::default(),
             exhausted: AtomicU32::default(),
             keyed: Mutex::default(),
+            later_owners_success: Mutex::default(),
             drops: Mutex::default(),
             queue: OnceLock::new(),
         }
@@ -137,6 +141,19 @@ impl FlowControl {
 
     pub(super) fn keyed(&self) -> MutexGuard<'_, KeyedFlow> {
         self.keyed.lock()
+    }
+
+    /// Returns when the latest request that has succeeded was sent, if the sink is written per key.
+    pub(crate) fn last_success(&self) -> Option<Instant> {
+        self.keyed().last_success
+    }
+
+    pub(super) fn later_owners_success(&self) -> Option<Instant> {
+        *self.later_owners_success.lock()
+    }
+
+    pub(crate) fn record_later_owners_success(&self, sent: Instant) {
+        *self.later_owners_success.lock() = Some(sent);
     }
 
     /// Returns a receiver that changes with every control, and counts the requests to retry.

@@ -353,13 +353,14 @@ impl KeyedDelivery {
             return Ok(false);
         }
 
+        let lets_others_pass = self.setup.isolates_keys || self.scheduler.lacks_evidence(now);
         let subjects = ParkingSubjects {
             scheduler: &mut self.scheduler,
             window: &mut self.window,
             tasks: &mut self.tasks,
             has_seen_keys: self.has_seen_keys,
             is_patient,
-            is_handing_over: self.setup.isolates_keys && matches!(self.input, FeedState::Ended(_)),
+            is_handing_over: lets_others_pass && matches!(self.input, FeedState::Ended(_)),
         };
         self.parking.review(subjects, now).await.map(|()| true)
     }

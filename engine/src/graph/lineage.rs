@@ -24,6 +24,7 @@ pub(super) use script::trace_script;
 
 use probe::TracedColumn;
 
+use super::reach::StepReach;
 use crate::primitives::mutex::Mutex;
 
 /// Maximum number of derived schemas cached per step (I9).
@@ -37,6 +38,10 @@ pub(super) trait TraceFields {
     /// Returns whether the output may depend on a column in a way that the probe does not show.
     fn depends_on(&self, _column: &str) -> bool {
         false
+    }
+
+    fn reach(&self) -> StepReach {
+        StepReach::Message
     }
 }
 

@@ -42,6 +42,7 @@ use super::{
     branch::OutputBranches,
     lineage::{TraceFields, TracedTransform},
     operator::{OperatorStateStore, StatefulOperator},
+    reach::StepReach,
     selection::RowSelection,
 };
 use crate::plan::{
@@ -219,7 +220,7 @@ pub(super) enum StepAction {
     Sink(Option<usize>, Option<Arc<dyn Encoder>>),
     Transform(Box<dyn Transform>),
     /// A transform that changes the fields of rows, and therefore receives table events too.
-    Reshape(Box<dyn Transform>),
+    Reshape(Box<dyn Transform>, StepReach),
     /// Enriches messages with lookup results.
     Lookup(Box<LookupStep>),
     /// A stateful operator: consumes messages like a sink, and emits new ones.
@@ -240,14 +241,15 @@ pub(super) struct StatefulAction {
 impl StepAction {
     /// Returns the action of a step that changes fields, whose types then follow them.
     fn traced(step: impl Transform + TraceFields + 'static) -> Self {
-        Self::Reshape(Box::new(TracedTransform::new(step)))
+        let reach = step.reach();
+        Self::Reshape(Box::new(TracedTransform::new(step)), reach)
     }
 
     /// Returns whether the step can fail on a message.
     pub(super) fn can_fail(&self) -> bool {
         matches!(
             self,
-            Self::Transform(_) | Self::Reshape(_) | Self::Lookup(_)
+            Self::Transform(_) | Self::Reshape(..) | Self::Lookup(_)
         )
     }
 }

@@ -681,3 +681,45 @@ fn i9_fan_out_is_bounded_and_exclusive_branches_do_not_count() {
     );
     assert_eq!(out.by_sink[0].len(), 1);
 }
+
+#[test]
+fn i4_a_step_may_change_a_key_only_if_it_reaches_it() {
+    let vrl = |text: &str| ("mapping", json!({"vrl": text}));
+    let dropping = |path: &str| ("drop_fields", json!({"fields": [path]}));
+    // Whether it may change `customer.id`, and the message key.
+    let table = [
+        (vrl(".email = .customer.email"), false, false),
+        (vrl(".customer.name = 1; %table = \"t\""), false, false),
+        (vrl(".customer.id = 1"), true, false),
+        (vrl("del(.customer)"), true, false),
+        (vrl(". = unnest!(.items)"), true, false),
+        (vrl("%key = \"k\""), true, true),
+        (dropping("customer.email"), false, false),
+        (dropping("payload.Customer.ID"), true, false),
+        (dropping("*.id"), true, false),
+        (dropping("/customer/id"), true, false),
+        (("drop_fields", json!({"only": ["n"]})), true, false),
+        (("rename", json!({"fields": {"a": "b"}})), false, false),
+        (
+            ("rename", json!({"fields": {"a": "customer"}})),
+            true,
+            false,
+        ),
+        (("foreach", json!({"field": "items"})), true, false),
+        (
+            ("filter", json!({"vrl": ".customer.id == 1"})),
+            false,
+            false,
+        ),
+        #[cfg(feature = "lua")]
+        (("lua", json!({"script": "message.key = 7"})), true, true),
+    ];
+
+    for ((kind, config), field, key) in table {
+        let nodes = [source(), node("step", kind, config.clone()), sink("a")];
+        let graph = compile(&nodes, &[edge("in", "step"), edge("step", "a")], &["a"]).unwrap();
+        let found = ["customer.id", "key"]
+            .map(|key| graph.may_change(&crate::plan::LaneKey::parse(key).unwrap()));
+        assert_eq!(found, [field, key], "{config}");
+    }
+}

@@ -31,7 +31,9 @@ pub(crate) enum SourceKey {
     Field(String),
     /// In an entry of the metadata.
     Metadata(String),
-    /// In something that is not stored with the message, such as a header. The number identifies it.
+    /// In a header of the request. Some are stored in an entry of the metadata, whose name this is.
+    Header(String),
+    /// In something that is not stored with the message. The number identifies it.
     Unstored(u64),
 }
 
@@ -57,6 +59,10 @@ impl SourceKey {
             [(name, Value::String(entry))] if *name == "key_metadata" => {
                 Self::Metadata(entry.clone())
             }
+            [(name, Value::String(header))] if *name == "key_header" => {
+                let header = header.to_ascii_lowercase().replace('-', "_");
+                Self::Header(format!("header_{header}"))
+            }
             _ => Self::Unstored(hash),
         };
         Some((key, hash))
@@ -77,19 +83,30 @@ impl KeySettings {
         }
 
         let source = source.ok_or(UnknownKey)?;
-        let before = match accepted_with.fingerprint {
-            0 => Some(&SourceKey::Default),
-            _ => accepted_with.sources.get(source),
-        };
-        // A step that has been renamed since has no entry.
-        match self.sources.get(source) {
-            own @ Some(_) if own == before => Ok(message.key.clone()),
+        match self.of_source(source) {
+            own @ Some(_) if own == accepted_with.of_source(source) => Ok(message.key.clone()),
             Some(SourceKey::Field(path)) => Ok(LaneKey::Payload(path.clone()).value_of(message)),
             Some(SourceKey::Metadata(name)) => {
                 Ok(LaneKey::Metadata(name.clone()).value_of(message))
             }
+            Some(SourceKey::Header(name)) => {
+                // The stored text joins repeated headers, and repairs their encoding.
+                let stored = LaneKey::Metadata(name.clone()).value_of(message);
+                let exact = stored.filter(|text| text.is_ascii() && !text.contains(&b','));
+                exact.map(Some).ok_or(UnknownKey)
+            }
             Some(SourceKey::Default | SourceKey::Unstored(_)) | None => Err(UnknownKey),
         }
+    }
+
+    /// The step of a workflow's only source may have been renamed.
+    fn of_source(&self, step: &str) -> Option<&SourceKey> {
+        if self.fingerprint == 0 {
+            return Some(&SourceKey::Default);
+        }
+
+        let only = (self.sources.values().next()).filter(|_| self.sources.len() == 1);
+        self.sources.get(step).or(only)
     }
 }
 
@@ -115,6 +132,8 @@ mod tests {
     fn i4_a_key_is_computed_only_from_what_the_message_has() {
         let mut message = Message::new("1", r#"{"order":{"id":7}}"#).with_key("old");
         message.metadata.set("tenant", "acme");
+        message.metadata.set("header_x_shop", "north");
+        message.metadata.set("header_x_twice", "a, b");
         let before = settings(&json!({"key_header": "X-Customer"}));
         let key = |text: &'static str| Ok(Some(Bytes::from(text)));
 
@@ -123,6 +142,12 @@ mod tests {
             (json!({"key_field": "missing"}), Some("in"), Ok(None)),
             (json!({"key_metadata": "tenant"}), Some("in"), key("acme")),
             (json!({"key_header": "X-Customer"}), None, key("old")),
+            (json!({"key_header": "X-Shop"}), Some("in"), key("north")),
+            (
+                json!({"key_header": "X-Twice"}),
+                Some("in"),
+                Err(UnknownKey),
+            ),
             (json!({"key_field": "order.id"}), Some("other"), key("old")),
             (
                 json!({"key_header": "X-Order"}),

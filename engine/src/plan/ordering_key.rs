@@ -9,27 +9,6 @@ use super::{
 /// The queue of the messages that have no key.
 pub(crate) const KEYLESS: u64 = 0;
 
-/// The types of steps whose outputs always have the message key of their input.
-const KEY_PRESERVING_STEPS: [&str; 17] = [
-    "condition",
-    "convert",
-    "drop_fields",
-    "filter",
-    "foreach",
-    "log",
-    "lookup",
-    "lua",
-    "mapping",
-    "mask",
-    "pivot",
-    "rename",
-    "router",
-    "sample",
-    "switch",
-    "unpivot",
-    "validate",
-];
-
 #[derive(Clone)]
 pub(crate) struct OrderingKey {
     pub(crate) lanes: LaneKey,
@@ -40,6 +19,9 @@ pub(crate) struct OrderingKey {
     is_service: bool,
     /// Whether an event without a key is ordered against those of all keys.
     orders_keyless_events: bool,
+    /// Whether a waiting message keeps its key after an edit that cannot be tried on it, for as long
+    /// as later messages do.
+    pub(crate) presumes_keys: bool,
 }
 
 impl ExecutionPlan {
@@ -50,7 +32,7 @@ impl ExecutionPlan {
         steps: &GraphDocument,
         settings: &KeySettings,
     ) -> Option<u64> {
-        if !self.options.isolates_keys || self.sinks.iter().any(|sink| self.is_step(sink)) {
+        if self.sinks.iter().any(|sink| self.is_step(sink)) {
             return None;
         }
 
@@ -61,31 +43,6 @@ impl ExecutionPlan {
             fingerprint(format!("{}/{definition}", sink.id).as_bytes())
         });
         Some(definitions.fold(fingerprint(graph.to_string().as_bytes()), u64::wrapping_add))
-    }
-
-    /// Like [`Self::handover_definition`], but the same for all steps that leave the message key alone.
-    /// Returns `None` if a step may change it, or if a sink's keys are something else.
-    pub(crate) fn message_key_definition(
-        &self,
-        steps: &GraphDocument,
-        settings: &KeySettings,
-    ) -> Option<u64> {
-        let mut lanes = self.sinks.iter().filter_map(|sink| self.lanes_of(sink));
-        let mut others = steps.nodes.clone();
-        others.retain(|step| !KEY_PRESERVING_STEPS.contains(&step.kind.as_str()));
-        if lanes.any(|lanes| lanes.key != LaneKey::Key)
-            || others
-                .iter()
-                .any(|step| !matches!(step.kind.as_str(), "source" | "sink"))
-        {
-            return None;
-        }
-
-        let endpoints = GraphDocument {
-            nodes: others,
-            edges: Vec::new(),
-        };
-        self.handover_definition(&endpoints, settings)
     }
 
     /// Returns whether a sink stands for a stateful step.
@@ -106,6 +63,7 @@ impl ExecutionPlan {
             is_service: terms.requests.is_some(),
             orders_keyless_events: self.options.checks == SafetyChecks::Strict
                 && !self.options.isolates_keys,
+            presumes_keys: self.options.isolates_keys,
         }
     }
 }
@@ -119,6 +77,7 @@ impl OrderingKey {
             target,
             is_service: false,
             orders_keyless_events: false,
+            presumes_keys: false,
         }
     }
 

@@ -212,6 +212,11 @@ impl RequestPool {
         }
     }
 
+    /// Records that the destination has accepted a request from another node.
+    pub(crate) fn record_success_elsewhere(&mut self, now: Instant) {
+        self.health.record_success(now);
+    }
+
     /// Records that the destination rejected a request's content. That does not end an outage,
     /// because a gateway can reject requests while the service behind it is down.
     pub(crate) fn record_rejection(&mut self, now: Instant) {

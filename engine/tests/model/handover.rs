@@ -192,6 +192,65 @@ fn i13_a_failing_key_does_not_hold_up_the_next_owner() {
     sweep_seeds(if is_long_run() { 100 } else { 6 }).for_each(play);
 }
 
+/// The former owner's last message fails, so it cannot tell whether the service works.
+#[test]
+fn i13_the_next_owner_shows_whether_a_former_one_has_a_failing_key_or_an_outage() {
+    for (edition, is_outage) in [(2, false), (2, true), (3, false), (3, true)] {
+        let service = KeyedService::new(RequestUnit::Message, 1000);
+        let mut scenario = KeyedScenario::new(&service, 0, 4);
+        scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+        scenario.set_edition(edition);
+        scenario.set("dead_letter_after", 20_000);
+        let keyed = |n, team: &'static str| message(n, team).with_key(team);
+        scenario.source.add([keyed(0, "A")]);
+        service.fail(move |numbers| (is_outage || numbers[0] == 0).then_some(Answered));
+
+        let next_dir = tempfile::tempdir().unwrap();
+        let logs = [scenario.dir.path(), next_dir.path()].map(open_log);
+        runtime().block_on(with_ticking_clock(async {
+            let engines = (logs.each_ref()).map(|log| limits::engine(log, scenario.limits));
+            let ownership = MemoryCheckpointStore::default().ownership(1, 1);
+            let first = engines[0].start_owned(scenario.plan.clone(), ownership);
+            let first = first.await.unwrap();
+            until(&first, || !service.state().requests.is_empty()).await;
+            first.drain(Duration::from_secs(5)).await;
+            service.state().in_flight.clear();
+
+            let former = Arc::new(FormerOwner::new(first));
+            let source = MemorySource::new([keyed(1, "A")]);
+            scenario.plan.source = pull_source(&source);
+            let mut ownership = MemoryCheckpointStore::default().ownership(2, 2);
+            ownership.replica = former.clone();
+            let next = engines[1].start_owned(scenario.plan.clone(), ownership);
+            let next = next.await.unwrap();
+            let orphan = drain_orphan(&engines[0], &scenario, &[]).await;
+            *former.run.lock().unwrap() = orphan.clone();
+
+            for n in 10..40 {
+                source.add([keyed(n, "B")]);
+                sleep(Duration::from_secs(5)).await;
+                for (sink, sent) in next.last_successes() {
+                    orphan.record_later_owners_success(&sink, sent);
+                }
+                if n == 11 {
+                    let has_passed = !service.state().accepted.is_empty();
+                    assert_eq!(has_passed, edition == 3 && !is_outage);
+                }
+            }
+
+            let dead_letters = [&orphan, &next].map(|run| run.status().dead_letters);
+            assert_eq!(dead_letters, [Some(u64::from(!is_outage)), Some(0)]);
+            service.fail(|_| None);
+            let expected = 31 + usize::from(is_outage);
+            until(&next, || service.state().accepted.len() == expected).await;
+
+            let mut of_key = service.state().accepted.clone();
+            of_key.retain(|n| *n < 10);
+            assert_eq!(of_key, if is_outage { vec![0, 1] } else { vec![1] });
+        }));
+    }
+}
+
 #[test]
 fn i13_edits_during_a_handover_hold_only_the_keys_that_they_give_to_the_backlog() {
     let service = KeyedService::new(RequestUnit::Message, 1000);
@@ -262,7 +321,13 @@ fn i13_edits_during_a_handover_hold_only_the_keys_that_they_give_to_the_backlog(
 
 #[test]
 fn i13_an_edit_that_cannot_change_keys_needs_no_former_owner() {
-    for (shard_key, expected) in [("key", vec![1, 11]), ("team", vec![1])] {
+    let table = [
+        ("key", r#".team = "A""#, vec![1, 11]),
+        ("key", r#"if .team == "A" { %key = "B" }"#, vec![1]),
+        ("team", ".title = .team", vec![1, 11]),
+        ("team", r#"if .team == "A" { .team = "B" }"#, vec![1]),
+    ];
+    for (shard_key, step, expected) in table {
         let service = KeyedService::new(RequestUnit::Message, 1000);
         let mut scenario = KeyedScenario::new(&service, 0, 4);
         scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
@@ -284,7 +349,7 @@ fn i13_an_edit_that_cannot_change_keys_needs_no_former_owner() {
             service.state().in_flight.clear();
             assert!(first.backlog_keys().await.is_some());
 
-            set_steps(&mut scenario, &[".v = 2"]);
+            set_steps(&mut scenario, &[step]);
             let source = MemorySource::new([keyed(10, "A"), keyed(11, "B")]);
             scenario.plan.source = pull_source(&source);
             let mut ownership = MemoryCheckpointStore::default().ownership(2, 2);
@@ -294,7 +359,7 @@ fn i13_an_edit_that_cannot_change_keys_needs_no_former_owner() {
             until(&next, || next.status().next == 2).await;
             until(&next, || service.state().accepted.len() >= expected.len()).await;
             sleep(Duration::from_mins(1)).await;
-            assert_eq!(service.state().accepted, expected);
+            assert_eq!(service.state().accepted, expected, "{step}");
         }));
     }
 }

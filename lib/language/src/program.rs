@@ -180,6 +180,32 @@ impl Program {
         })
     }
 
+    /// Returns the dotted paths in the payload that the program can set or delete, each up to its first
+    /// index. The whole payload is the empty path. Returns `None` if it can change the message key too.
+    pub fn changed_paths(&self) -> Option<Vec<String>> {
+        let info = self.compiled.info();
+        // The compiler lists the argument of `del` among the queries.
+        let may_delete = self.text.contains("del");
+        let deletions = info.target_queries.iter().filter(|_| may_delete);
+
+        let mut paths: Vec<String> = Vec::new();
+        for target in info.target_assignments.iter().chain(deletions) {
+            let names: Vec<&str> = (target.path.segments.iter())
+                .map_while(|segment| match segment {
+                    OwnedSegment::Field(name) => Some(name.as_str()),
+                    OwnedSegment::Index(_) => None,
+                })
+                .collect();
+            match (target.prefix, names.first()) {
+                (PathPrefix::Event, _) => paths.push(names.join(".")),
+                (PathPrefix::Metadata, None | Some(&"key")) => return None,
+                (PathPrefix::Metadata, Some(_)) => {}
+            }
+        }
+        paths.extend(self.may_unnest.then(String::new));
+        Some(paths)
+    }
+
     /// Returns whether the program can change a message's database, schema or table.
     pub fn may_reroute(&self) -> bool {
         let paths = self.compiled.info().target_assignments.iter();

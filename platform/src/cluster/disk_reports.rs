@@ -15,6 +15,9 @@ pub(crate) struct ReportedBacklog {
     pub epoch: u64,
     pub cursor: u64,
     pub end: u64,
+    /// How many of the messages between those are undelivered, while the backlog is being drained.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undelivered: Option<u64>,
     /// Whether it was orphaned by a newer owner, as far as its node knows.
     #[serde(rename = "set_aside")]
     pub is_orphaned: bool,

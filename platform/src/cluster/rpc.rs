@@ -92,6 +92,8 @@ pub(crate) enum NodeRuntimeRequest {
     Logs(LogCursor),
     /// A consumer's request to a queue on the node.
     Queue(NodeQueueRequest),
+    /// Returns the sinks of an orphaned backlog's drain on the node.
+    FormerOwner(NodeFormerOwnerRequest),
     /// A job request.
     Job(job::NodeJobRequest),
     /// A history query.
@@ -106,6 +108,13 @@ pub(crate) enum NodeRuntimeRequest {
     Vacate,
     /// A step of moving a workflow into or out of the cluster buffer.
     BufferMigration(buffer::BufferMigrationRequest),
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct NodeFormerOwnerRequest {
+    pub(crate) stream: String,
+    /// For the sinks with a new success, how many milliseconds ago the owner sent that request.
+    pub(crate) successes: Vec<(String, u64)>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -45,7 +45,7 @@ pub(crate) async fn all(context: &PlatformContext) -> Result<Vec<StreamBacklog>,
             let key = lost_marker_key(&stream.workflow, &stream.stream);
             backlogs.push(StreamBacklog {
                 node: disk.name.clone(),
-                messages: Some(stream.end.saturating_sub(stream.cursor)),
+                messages: (stream.undelivered).or(Some(stream.end.saturating_sub(stream.cursor))),
                 reported_ms: Some(disk.reported_ms),
                 stranded: stream.is_orphaned || !is_owner,
                 barred: lost_markers.contains(&key.id),

@@ -151,7 +151,7 @@ fn record_key(workflow: &str, stream: &str) -> ObjectKey {
 
 /// Returns the epoch under which a buffer stream was created, which is the end of its name. Each
 /// uninterrupted ownership has its own stream, so this orders their messages.
-fn first_epoch(stream: &str) -> Option<u64> {
+pub(super) fn first_epoch(stream: &str) -> Option<u64> {
     stream.rsplit_once('-')?.1.parse().ok()
 }
 
@@ -237,7 +237,7 @@ pub(super) async fn older_keys(
     older.try_fold(first, |keys, record| Some(keys.union(&record.keys?)))
 }
 
-async fn older_backlogs(
+pub(super) async fn older_backlogs(
     context: &PlatformContext,
     workflow: &str,
     stream: &str,

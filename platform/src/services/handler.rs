@@ -28,7 +28,7 @@ use crate::{
         unreplicated,
     },
     context::PlatformContext,
-    scheduler::worker,
+    scheduler::{former_owners, worker},
 };
 
 /// Handles requests about this node.
@@ -120,6 +120,7 @@ impl NodeRequestHandler {
             NodeRuntimeRequest::Queue(call) => {
                 to_json(&super::queues::call_local(context, call).await)
             }
+            NodeRuntimeRequest::FormerOwner(call) => to_json(&former_owners::sinks(context, &call)),
             NodeRuntimeRequest::Logs(cursor) => to_json(&self.logs.export(cursor)),
             NodeRuntimeRequest::BufferGroups => to_json(&buffer_groups::local(context).await?),
             NodeRuntimeRequest::HandOverGroups => {

@@ -328,8 +328,12 @@ pub(super) async fn call_local(context: &PlatformContext, call: NodeQueueRequest
 }
 
 /// Gives up on the failing message of an orphaned backlog, for which the owner may be waiting. Returns whether there was one.
-pub(crate) async fn unblock_orphan(context: &PlatformContext, workflow: &str, sink: &str) -> bool {
-    let command = SinkControlCommand::DeadLetter(None);
+pub(crate) async fn unblock_orphan(
+    context: &PlatformContext,
+    workflow: &str,
+    sink: &str,
+    command: &SinkControlCommand,
+) -> bool {
     let mut orphans = directory::orphans(context).await.unwrap_or_default();
 
     for QueueHolder { node, scope } in orphans.remove(workflow).unwrap_or_default() {
@@ -342,7 +346,7 @@ pub(crate) async fn unblock_orphan(context: &PlatformContext, workflow: &str, si
                 };
                 call_peer(context, &peer, request).await
             }
-            None => super::sink_controls::apply_command(context, &scope, sink, &command).await,
+            None => super::sink_controls::apply_command(context, &scope, sink, command).await,
         };
         if result.is_ok() {
             return true;

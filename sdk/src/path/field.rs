@@ -62,6 +62,11 @@ impl FieldPath {
         self
     }
 
+    /// Returns the path as it was written.
+    pub fn as_str(&self) -> &str {
+        &self.raw
+    }
+
     /// Returns whether the path contains `*`, which matches all elements of an array or all fields
     /// of an object.
     pub fn has_wildcard(&self) -> bool {

@@ -23,8 +23,10 @@ pub(crate) struct HandoverTerms {
     pub(crate) needed: BTreeSet<u64>,
     /// Those for which this run finds the keys of its parked messages.
     pub(crate) offered: BTreeSet<u64>,
-    /// Set if all messages in the buffer go by the key that their source gave them, whatever the steps.
-    pub(crate) message_keys: Option<u64>,
+    /// Set if no step changes the key of a message in the buffer.
+    pub(crate) input_keys: Option<u64>,
+    /// Without this, the next owner waits with all keys, unless a sink asks it to go on.
+    pub(crate) isolates_keys: bool,
 }
 
 impl HandoverTerms {
@@ -36,7 +38,7 @@ impl HandoverTerms {
 
         // A former owner that is down has not tried an edit. Other steps can still change whether the sink
         // orders a message by its key (I4).
-        let keys = earlier.of(sink, &[self.message_keys?].into())?;
+        let keys = earlier.of(sink, &[self.input_keys?].into())?;
         (!keys.contains(&KEYLESS)).then(|| keys.iter().copied().chain([KEYLESS]).collect())
     }
 }
@@ -55,7 +57,8 @@ impl Checkpointer {
             .filter(|(_, (cursor, _))| **cursor >= end)
             .filter_map(|(sink, (_, keys))| Some((sink.to_string(), keys.clone()?)))
             .collect();
-        (!sinks.is_empty()).then(|| BacklogKeys {
+        let is_offered = (sinks.values()).any(|keys| terms.isolates_keys || !keys.is_empty());
+        is_offered.then(|| BacklogKeys {
             definitions: terms.offered.clone(),
             sinks,
         })

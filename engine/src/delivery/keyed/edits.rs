@@ -3,6 +3,8 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use bytes::Bytes;
+
 use crate::{
     buffer::{BufferEntry, key_history::KeyHistory},
     delivery::{
@@ -18,6 +20,25 @@ pub(super) struct KeyEdits {
     history: KeyHistory,
     /// In ascending order.
     edits: Vec<u64>,
+}
+
+#[derive(Default)]
+pub(super) struct EditRehearsal {
+    pub(super) outputs: StepOutputs,
+    /// The messages whose new key cannot be computed. They went through the steps with their old one.
+    pub(super) unknown: BTreeSet<u64>,
+}
+
+impl EditRehearsal {
+    /// Returns the outputs, with those whose key is unknown as barriers.
+    pub(super) fn with_barriers(mut self) -> StepOutputs {
+        for (seq, outputs) in &mut self.outputs {
+            if self.unknown.contains(seq) {
+                outputs.iter_mut().for_each(LaneKey::mark_as_barrier);
+            }
+        }
+        self.outputs
+    }
 }
 
 impl KeyEdits {
@@ -48,6 +69,11 @@ impl KeyEdits {
         [own].into_iter().chain(later.iter().copied())
     }
 
+    /// Returns the edit that accepted a message.
+    pub(super) fn of(&self, seq: u64) -> u64 {
+        self.since(seq).next().unwrap_or(0)
+    }
+
     /// Identifies how a message's key was read, as a parked record stores that.
     pub(super) fn definition_at(&self, seq: u64, lacks_key: bool) -> u64 {
         let settings = self.history.settings_at(seq);
@@ -55,38 +81,41 @@ impl KeyEdits {
         if lacks_key { !definition } else { definition }
     }
 
-    /// Returns what an edit would have made of earlier messages. An output is a barrier if its key
-    /// cannot be computed.
+    /// Returns what an edit would have made of earlier messages.
     pub(super) async fn rehearse(
         &self,
         edit: u64,
         mut inputs: Vec<BufferEntry>,
-    ) -> Result<StepOutputs, StopReason> {
+    ) -> Result<EditRehearsal, StopReason> {
         let steps = &self.delivery.steps;
+        let mut rehearsal = EditRehearsal::default();
         let Some(version) = steps.versions.for_seq(edit) else {
-            return Ok(StepOutputs::new());
+            return Ok(rehearsal);
         };
 
-        let settings = self.history.settings_at(edit);
-        let mut unknown: BTreeSet<u64> = BTreeSet::new();
         for input in &mut inputs {
-            let is_original = input.replay.is_none();
-            let source = version.graph.source_of(&input.message);
-            let accepted_with = self.history.settings_at(input.seq);
-            match settings.key_of(
-                &input.message,
-                source.filter(|_| is_original),
-                accepted_with,
-            ) {
+            match self.key_of(edit, input) {
                 Ok(key) => input.message.key = key,
-                Err(UnknownKey) => drop(unknown.insert(input.seq)),
+                Err(UnknownKey) => drop(rehearsal.unknown.insert(input.seq)),
             }
         }
+        rehearsal.outputs = rehearse(steps.as_if(version), self.delivery.index, inputs).await?;
+        Ok(rehearsal)
+    }
 
-        let mut outputs = rehearse(steps.as_if(version), self.delivery.index, inputs).await?;
-        for (_, outputs) in outputs.iter_mut().filter(|(seq, _)| unknown.contains(seq)) {
-            outputs.iter_mut().for_each(LaneKey::mark_as_barrier);
-        }
-        Ok(outputs)
+    /// Returns whether an earlier edit's settings would have given a message the key that it has.
+    pub(super) fn has_same_key(&self, earlier: u64, input: &BufferEntry) -> bool {
+        input.replay.is_some() || self.key_of(earlier, input).as_ref() == Ok(&input.message.key)
+    }
+
+    fn key_of(&self, edit: u64, input: &BufferEntry) -> Result<Option<Bytes>, UnknownKey> {
+        // A replayed message has the key that some earlier settings gave it.
+        let version = self.delivery.steps.versions.for_seq(edit);
+        let source = version
+            .filter(|_| input.replay.is_none())
+            .and_then(|version| version.graph.source_of(&input.message));
+
+        let accepted_with = self.history.settings_at(input.seq);
+        (self.history.settings_at(edit)).key_of(&input.message, source, accepted_with)
     }
 }

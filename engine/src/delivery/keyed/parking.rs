@@ -167,10 +167,11 @@ impl KeyParking {
         }
     }
 
-    /// Holds the keys that a previous owner still has, and with them the barriers (I4).
+    /// Holds the keys that a previous owner still has, and with them what is ordered against all keys (I4).
     pub(super) fn hold_earlier(&mut self, mut keys: BTreeSet<u64>, queues: &mut KeyedQueues) {
         if !keys.is_empty() {
             keys.insert(BARRIERS);
+            keys.extend((self.delivery.ordering.orders_keyless_events()).then_some(KEYLESS));
         }
         self.earlier_keys = keys;
         self.update_holds(queues);

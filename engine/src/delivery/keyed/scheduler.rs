@@ -34,6 +34,9 @@ const SPREAD: usize = 4;
 /// How long messages that cannot be sent may stay in memory, where that matters.
 const CACHE_PATIENCE: Duration = Duration::from_secs(1);
 
+/// How long a next owner waits with all keys for a failing one that is never given up.
+const HANDOVER_PATIENCE: Duration = Duration::from_hours(1);
+
 pub(super) struct SchedulerOptions {
     pub(super) plan: DeliveryPlan,
     pub(super) pool: PoolOptions,
@@ -85,6 +88,10 @@ pub(super) struct KeyScheduler {
     blame: KeyBlame,
     /// When the first failure since the last success ended.
     failing_since: Option<Instant>,
+    /// When the latest request that has succeeded was sent.
+    last_success: Option<Instant>,
+    /// The same for a later owner, as far as it has counted here.
+    later_owners_success: Option<Instant>,
     /// The number of successes when a message last gave way to a barrier.
     yielded_after: Option<u64>,
     /// How many new requests have probed an outage.
@@ -114,6 +121,8 @@ impl KeyScheduler {
             blame: KeyBlame::resume(&clocks.keys),
             clocks: clocks.records,
             failing_since: None,
+            last_success: None,
+            later_owners_success: None,
             yielded_after: None,
             probes: 0,
             attempts: 0,
@@ -140,6 +149,18 @@ impl KeyScheduler {
     /// Returns for how long nothing has succeeded since a failure.
     pub(super) fn failing_for(&self, now: Instant) -> Duration {
         now - self.failing_since.unwrap_or(now)
+    }
+
+    pub(super) fn last_success(&self) -> Option<Instant> {
+        self.last_success
+    }
+
+    /// Returns whether messages have failed for long, and only other keys could show that they are the cause.
+    pub(super) fn lacks_evidence(&self, now: Instant) -> bool {
+        match self.options.dead_letter_after {
+            Some(limit) => self.failing_for(now) >= limit && self.blame.has_unexplained(),
+            None => self.failing_for(now) >= HANDOVER_PATIENCE,
+        }
     }
 
     pub(super) fn take_abandoned(&mut self) -> Vec<AbandonedRecords> {

@@ -122,7 +122,7 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
         outputs: &mut [(&'static str, Message)],
     ) {
         let compiled = &self.graph.steps[step];
-        let (Some(selection), StepAction::Transform(action) | StepAction::Reshape(action)) =
+        let (Some(selection), StepAction::Transform(action) | StepAction::Reshape(action, _)) =
             (&compiled.selection, &compiled.action)
         else {
             return;

@@ -51,8 +51,9 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
             {
                 self.broadcast(step, message);
             }
-            action
-            @ (StepAction::Transform(_) | StepAction::Reshape(_) | StepAction::Lookup(_)) => {
+            action @ (StepAction::Transform(_)
+            | StepAction::Reshape(..)
+            | StepAction::Lookup(_)) => {
                 let continues = self.graph.topology[step].has_error_edge
                     || self.graph.steps[step].on_error != StepErrorPolicy::Fail;
                 let original = continues.then(|| message.clone());
@@ -101,7 +102,7 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
                 let lookups = &mut self.out.lookups;
                 lookup.apply(step, message, has_miss_edge, outputs, lookups)
             }
-            StepAction::Transform(transform) | StepAction::Reshape(transform) => {
+            StepAction::Transform(transform) | StepAction::Reshape(transform, _) => {
                 self.transform(&**transform, message, outputs)
             }
             _ => Ok(StepProgress::Done),

@@ -15,6 +15,7 @@ use crate::graph::{
     images,
     lineage::{FieldEffect, SchemaProbe, TraceFields, mark},
     numeral::DecimalMark,
+    reach::StepReach,
     read_timestamp,
     timestamp::{parse_excel_serial, timestamp_ambiguity},
     value::read_number,
@@ -286,6 +287,10 @@ fn parse_bool(text: &str) -> Option<Value> {
 }
 
 impl TraceFields for ConvertStep {
+    fn reach(&self) -> StepReach {
+        StepReach::of(self.fields.iter().map(|(_, path)| path))
+    }
+
     fn trace(&self, probe: &mut SchemaProbe) {
         let effect = FieldEffect::Converted(match self.to {
             ConversionTarget::Integer => ColumnKind::Integer,

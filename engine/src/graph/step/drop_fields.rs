@@ -12,6 +12,7 @@ use super::{StepAction, typed::TypedStep};
 use crate::graph::{
     images,
     lineage::{SchemaProbe, TraceFields},
+    reach::StepReach,
 };
 
 /// Configuration for the `drop_fields` step.
@@ -104,6 +105,13 @@ impl DropFieldsStep {
 }
 
 impl TraceFields for DropFieldsStep {
+    fn reach(&self) -> StepReach {
+        match self {
+            Self::Remove(paths) => StepReach::of(paths),
+            Self::KeepOnly(_) => StepReach::Payload,
+        }
+    }
+
     fn trace(&self, probe: &mut SchemaProbe) {
         // A probe on which the step fails stands for rows on which it fails.
         self.drop_from(&mut probe.root, "payload").ok();

@@ -12,6 +12,7 @@ use super::{StepAction, typed::TypedStep};
 use crate::graph::{
     images,
     lineage::{SchemaProbe, TraceFields},
+    reach::StepReach,
 };
 
 /// Maximum number of messages produced from one message. Sinks receive them in one batch (I9).
@@ -150,6 +151,10 @@ impl Transform for ForeachStep {
 }
 
 impl TraceFields for ForeachStep {
+    fn reach(&self) -> StepReach {
+        StepReach::Payload
+    }
+
     fn trace(&self, probe: &mut SchemaProbe) {
         let array = get_path(&probe.root, &self.0.field);
         // The elements of an array in a JSON column are JSON too.

@@ -23,6 +23,7 @@ use crate::{
             MissingLookupKey,
         },
         numeral::DecimalMark,
+        reach::StepReach,
         value::{CombinedDecimalMark, NullRule},
     },
     plan::{LookupSource, StepDocument},
@@ -91,6 +92,10 @@ pub(crate) struct LookupStep {
 }
 
 impl TraceFields for LookupStep {
+    fn reach(&self) -> StepReach {
+        StepReach::of([&self.to])
+    }
+
     fn trace(&self, probe: &mut SchemaProbe) {
         self.to.trace(probe);
     }

@@ -22,6 +22,7 @@ use crate::{
         branch::OutputBranches,
         images,
         lineage::{SchemaProbe, TraceFields, trace_script},
+        reach::StepReach,
         script,
     },
     plan::{DocumentSection, ValidationReport, escape},
@@ -104,6 +105,11 @@ impl Transform for VrlMappingStep {
 }
 
 impl TraceFields for VrlMappingStep {
+    fn reach(&self) -> StepReach {
+        let paths = self.0.changed_paths();
+        paths.map_or(StepReach::Message, StepReach::Fields)
+    }
+
     fn trace(&self, probe: &mut SchemaProbe) {
         let fields = self.0.fields();
         trace_script(self, fields.as_deref(), self.0.may_reroute(), probe);
@@ -282,6 +288,10 @@ impl Transform for MappingStep {
 }
 
 impl TraceFields for MappingStep {
+    fn reach(&self) -> StepReach {
+        StepReach::of(self.0.iter().map(|assignment| &assignment.path))
+    }
+
     fn trace(&self, probe: &mut SchemaProbe) {
         // A probe on which the step fails stands for rows on which it fails.
         self.map(&mut probe.root, "payload").ok();

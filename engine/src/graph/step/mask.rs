@@ -17,6 +17,7 @@ use super::{StepAction, typed::TypedStep};
 use crate::graph::{
     images,
     lineage::{FieldEffect, SchemaProbe, TraceFields, mark_leaves},
+    reach::StepReach,
 };
 
 /// The masking strategy.
@@ -290,6 +291,14 @@ fn mask_pii(text: &str) -> String {
 }
 
 impl TraceFields for MaskStep {
+    fn reach(&self) -> StepReach {
+        if self.names.is_empty() {
+            StepReach::of(&self.fields)
+        } else {
+            StepReach::Payload
+        }
+    }
+
     fn trace(&self, probe: &mut SchemaProbe) {
         let effect = match self.strategy {
             // It leaves most values as they are.

@@ -13,7 +13,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{StepAction, typed::TypedStep};
-use crate::{graph::images, plan::text_of};
+use crate::{
+    graph::{images, reach::StepReach},
+    plan::text_of,
+};
 
 /// The placeholder in `topic`.
 const ROUTE_VALUE: &str = "{value}";
@@ -87,7 +90,7 @@ impl TypedStep for OutboxStep {
     }
 
     fn into_action(self) -> StepAction {
-        StepAction::Reshape(Box::new(self))
+        StepAction::Reshape(Box::new(self), StepReach::Message)
     }
 }
 

@@ -12,6 +12,7 @@ use super::{StepAction, typed::TypedStep};
 use crate::graph::{
     images,
     lineage::{FieldEffect, SchemaProbe, TraceFields, mark},
+    reach::StepReach,
 };
 
 /// Configuration for the `pivot` and `unpivot` steps.
@@ -147,12 +148,20 @@ fn replace(
 }
 
 impl TraceFields for PivotStep {
+    fn reach(&self) -> StepReach {
+        StepReach::Payload
+    }
+
     fn trace(&self, probe: &mut SchemaProbe) {
         trace(&self.0, probe);
     }
 }
 
 impl TraceFields for UnpivotStep {
+    fn reach(&self) -> StepReach {
+        StepReach::Payload
+    }
+
     fn trace(&self, probe: &mut SchemaProbe) {
         trace(&self.0, probe);
     }

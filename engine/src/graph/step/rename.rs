@@ -14,6 +14,7 @@ use super::{StepAction, typed::TypedStep};
 use crate::graph::{
     images,
     lineage::{FieldEffect, SchemaProbe, TraceFields, mark},
+    reach::StepReach,
 };
 
 /// Configuration for the `rename` step.
@@ -81,6 +82,11 @@ fn take_field(image: &mut Value, path: &str) -> Option<Value> {
 }
 
 impl TraceFields for RenameStep {
+    fn reach(&self) -> StepReach {
+        let paths = self.0.iter().flat_map(|(from, to)| [from, to]);
+        StepReach::Fields(paths.cloned().collect())
+    }
+
     fn trace(&self, probe: &mut SchemaProbe) {
         let root = &mut probe.root;
         let values: Vec<_> = self

@@ -88,14 +88,36 @@ pub(super) fn terms(
     };
 
     let own = oldest..=LAST_OWN_SEQ;
-    let message_keys = definitions(ExecutionPlan::message_key_definition, own.clone())
+    let input_keys = definitions(input_key_definition, own.clone())
         .filter(|definitions| definitions.len() == 1)
         .and_then(|mut definitions| definitions.pop_first());
     let mut offered = definitions(ExecutionPlan::handover_definition, LAST_OWN_SEQ..=u64::MAX)?;
-    offered.extend(message_keys);
+    offered.extend(input_keys);
     Some(HandoverTerms {
         needed: definitions(ExecutionPlan::handover_definition, own)?,
         offered,
-        message_keys,
+        input_keys,
+        isolates_keys: plan.options.isolates_keys,
     })
+}
+
+/// Like [`ExecutionPlan::handover_definition`], but the same for all steps that leave the sinks' keys alone.
+/// Returns `None` for others.
+fn input_key_definition(
+    plan: &ExecutionPlan,
+    steps: &GraphDocument,
+    settings: &KeySettings,
+) -> Option<u64> {
+    let graph = compile(steps, plan).ok()?;
+    let mut keys = plan.sinks.iter().map(|sink| plan.ordering_key(sink).lanes);
+    if keys.any(|key| graph.may_change(&key)) {
+        return None;
+    }
+
+    let mut endpoints = GraphDocument {
+        nodes: steps.nodes.clone(),
+        edges: Vec::new(),
+    };
+    (endpoints.nodes).retain(|step| matches!(step.kind.as_str(), "source" | "sink"));
+    plan.handover_definition(&endpoints, settings)
 }

@@ -171,33 +171,98 @@ fn validation_warns_if_a_failover_could_leave_older_values() {
     }
 }
 
+/// A workflow in edition 3 whose service refuses the messages 1 and 10 while it is broken.
+struct FailingKey {
+    cluster: NodeProcessCluster,
+    is_broken: Arc<AtomicBool>,
+    accepted: Arc<Mutex<Vec<u64>>>,
+    _service: MockHttpServer,
+}
+
+impl FailingKey {
+    fn start(dead_letter_after: &str) -> Self {
+        let is_broken = Arc::new(AtomicBool::new(true));
+        let accepted = Arc::new(Mutex::new(Vec::new()));
+        let service = MockHttpServer::start_with({
+            let is_broken = is_broken.clone();
+            let accepted = accepted.clone();
+            move |request| {
+                let message: Value = serde_json::from_slice(&request.body).unwrap_or_default();
+                if (message["n"] == 1 || message["n"] == 10) && is_broken.load(Ordering::SeqCst) {
+                    return MockHttpAction::status(500);
+                }
+                accepted.lock().unwrap().extend(message["n"].as_u64());
+                MockHttpAction::status(200)
+            }
+        });
+
+        let mut bundle = webhook_to_file();
+        bundle["workflow"]["edition"] = 3.into();
+        bundle["sources"][0]["config"]["key_field"] = "customer".into();
+        bundle["workflow"]["buffer"] = json!({"type": "file"});
+        bundle["sinks"][0] = json!({
+            "id": "file", "type": "http", "config": {"url": service.url("/")},
+            "retry": {"interval_max": "200ms"}, "dead_letter_after": dead_letter_after,
+        });
+        let cluster = NodeProcessCluster::start();
+        cluster.wait_for_fault_tolerance(1);
+        cluster.post("/api/workflows/import", &bundle);
+        cluster.post("/api/workflows/orders/start", &json!({}));
+        Self {
+            cluster,
+            is_broken,
+            accepted,
+            _service: service,
+        }
+    }
+}
+
+#[test]
+fn i13_a_former_owners_failing_key_is_shown_and_given_up() {
+    let failing = FailingKey::start("2s");
+    let cluster = &failing.cluster;
+    let owner = cluster.wait_for_owner();
+    let send_as =
+        |customer: &str, n: u64| send(cluster, &json!({"customer": customer, "n": n}).to_string());
+    let has_arrived = |n: u64| failing.accepted.lock().unwrap().contains(&n);
+
+    send_as("broken", 1);
+    send_as("broken", 10);
+    cluster.post(&format!("/api/workers/{}/drain", NAMES[owner]), &json!({}));
+    let next = wait_until_blocked(cluster, owner, owner);
+    send_as("broken", 11);
+    let status = || cluster.get(cluster.running_node(next), "/api/workflows/orders/status");
+    let sink = wait_for("the former owner's failure to be shown", || {
+        let sink = status()["sinks"][0].clone();
+        (sink["remedies"] == json!(["unblock"])).then_some(sink)
+    });
+    let text = sink.to_string();
+    assert!(
+        text.contains("key `broken`") && text.contains("500"),
+        "{text}"
+    );
+
+    let request = json!({"seq": sink["blocking_seq"]});
+    cluster.post("/api/workflows/orders/sinks/file/dead-letter", &request);
+    wait_for("one message to be left", || {
+        status()["source"]["orphaned"] == 1
+    });
+    assert!(!has_arrived(11));
+
+    wait_for("other keys to show that the service works", || {
+        send_as("healthy", 3);
+        has_arrived(11)
+    });
+}
+
 #[test]
 fn i13_next_owner_holds_only_the_key_that_the_former_one_still_has() {
-    let is_broken = Arc::new(AtomicBool::new(true));
-    let accepted = Arc::new(Mutex::new(Vec::new()));
-    let service = MockHttpServer::start_with({
-        let is_broken = is_broken.clone();
-        let accepted = accepted.clone();
-        move |request| {
-            let message: Value = serde_json::from_slice(&request.body).unwrap_or_default();
-            if message["n"] == 1 && is_broken.load(Ordering::SeqCst) {
-                return MockHttpAction::status(500);
-            }
-            accepted.lock().unwrap().extend(message["n"].as_u64());
-            MockHttpAction::status(200)
-        }
-    });
-    let mut bundle = webhook_to_file();
-    bundle["workflow"]["edition"] = 3.into();
-    bundle["sources"][0]["config"]["key_field"] = "customer".into();
-    bundle["workflow"]["buffer"] = json!({"type": "file"});
-    bundle["sinks"][0] = json!({
-        "id": "file", "type": "http", "config": {"url": service.url("/")}, "retry": {"interval_max": "200ms"},
-    });
-    let cluster = NodeProcessCluster::start();
-    cluster.wait_for_fault_tolerance(1);
-    cluster.post("/api/workflows/import", &bundle);
-    cluster.post("/api/workflows/orders/start", &json!({}));
+    let FailingKey {
+        cluster,
+        is_broken,
+        accepted,
+        _service,
+    } = FailingKey::start("1h");
     let owner = cluster.wait_for_owner();
     let send_as =
         |customer: &str, n: u64| send(&cluster, &json!({"customer": customer, "n": n}).to_string());

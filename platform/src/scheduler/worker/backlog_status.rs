@@ -2,12 +2,16 @@
 //! a workflow's owner from delivering.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, hash_map::Entry},
     sync::{Arc, Mutex},
     time::Duration,
 };
 
-use hermod_api::platform::{ConnectorOutageStatus, extended::ExtendedWorkflowStatus};
+use hermod_api::platform::{
+    ConnectorOutageStatus,
+    extended::{ExtendedSinkState, ExtendedWorkflowStatus},
+};
+use hermod_model::operations::Remedy;
 use prometheus::IntGaugeVec;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -17,7 +21,7 @@ use crate::{
     base::mutex::lock,
     context::PlatformContext,
     scheduler::{
-        backlogs,
+        backlogs, former_owners,
         handover::{self, HandoverRecord, WAIT_INTERVAL},
     },
 };
@@ -31,9 +35,53 @@ type StrandedCounts = BTreeMap<String, u64>;
 /// What this worker knows about orphaned backlogs, by workflow.
 pub(super) struct BacklogStatus {
     stranded: Mutex<HashMap<String, StrandedCounts>>,
-    /// The backlog that a workflow is waiting for, and since when.
-    waits: Mutex<HashMap<String, (HandoverRecord, u64)>>,
+    waits: Mutex<HashMap<String, HandoverWait>>,
     gauge: IntGaugeVec,
+}
+
+#[derive(Clone)]
+struct HandoverWait {
+    /// The oldest backlog that a workflow is waiting for.
+    older: HandoverRecord,
+    since_ms: u64,
+    /// The sinks that deliver it, if their node answers.
+    sinks: Vec<ExtendedSinkState>,
+}
+
+impl HandoverWait {
+    fn explain(&self, sink: &mut ExtendedSinkState) {
+        let node = &self.older.node_name;
+        let extent = self.older.keys.as_ref().map_or("", |_| " of some keys");
+        let former = self.sinks.iter().find(|former| former.id == sink.id);
+        let failure = former.and_then(|former| former.trouble.as_ref());
+        let cause = match failure {
+            Some(failure) => format!("and they fail there: {}", failure.blocked),
+            None => {
+                "which needs both that node and the sink to be up; if the node will not return, \
+                     declare its backlog lost"
+                    .to_owned()
+            }
+        };
+
+        sink.trouble = Some(ConnectorOutageStatus {
+            blocked: format!(
+                "node `{node}` must deliver its older messages{extent} first, {cause}"
+            ),
+            blocked_since_ms: self.since_ms,
+            blocked_latest_ms: self.since_ms,
+            failures: 0,
+        });
+        sink.more.catch_up_ms = None;
+
+        if let Some(former) = former.filter(|_| sink.more.blocking_seq.is_none())
+            && former.more.remedies.contains(&Remedy::Unblock)
+        {
+            sink.more.blocking_seq = former.more.blocking_seq;
+            sink.more.remedies.push(Remedy::Unblock);
+            let bottleneck = former.more.bottleneck.as_ref();
+            sink.more.bottleneck = bottleneck.map(|text| format!("on node `{node}`, {text}"));
+        }
+    }
 }
 
 /// Removes a workflow's wait from its status when dropped.
@@ -61,28 +109,44 @@ impl BacklogStatus {
         workflow: &str,
         stream: &str,
     ) {
-        let (_guard, since_ms) = (WaitGuard(self, workflow), context.store().now_ms());
+        let _guard = WaitGuard(self, workflow);
         if let Err(error) = moved_backlog::forget(context, workflow, stream).await {
             tracing::debug!(workflow, %error, "cannot clear the record of a migrated backlog");
         }
+
+        let show = |sinks: Vec<ExtendedSinkState>| {
+            if let Some(wait) = lock(&self.waits).get_mut(workflow) {
+                wait.sinks = sinks;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = self.follow_older(context, workflow, stream) => {}
+            () = former_owners::keep_in_touch(context, workflow, stream, show) => {}
+        }
+    }
+
+    async fn follow_older(&self, context: &PlatformContext, workflow: &str, stream: &str) {
+        let since_ms = context.store().now_ms();
         loop {
             match handover::older_backlog(context, workflow, stream).await {
                 Ok(None) => return,
-                Ok(Some(older)) => {
-                    let wait = (older.clone(), since_ms);
-                    if lock(&self.waits)
-                        .insert(workflow.to_owned(), wait)
-                        .is_none()
-                    {
-                        let (node, stream) = (older.node_name, older.stream);
+                Ok(Some(older)) => match lock(&self.waits).entry(workflow.to_owned()) {
+                    Entry::Occupied(mut wait) => wait.get_mut().older = older,
+                    Entry::Vacant(wait) => {
                         tracing::info!(
                             workflow,
-                            node,
-                            stream,
+                            node = older.node_name,
+                            stream = older.stream,
                             "waiting for the previous owner to deliver its backlog"
                         );
+                        wait.insert(HandoverWait {
+                            older,
+                            since_ms,
+                            sinks: Vec::new(),
+                        });
                     }
-                }
+                },
                 Err(error) => {
                     tracing::debug!(workflow, %error, "cannot read older backlogs; retrying");
                 }
@@ -93,22 +157,13 @@ impl BacklogStatus {
 
     /// Marks the sinks of a workflow as blocked if it is waiting for an older backlog.
     pub(super) fn explain_wait(&self, status: &mut ExtendedWorkflowStatus) {
-        let Some((older, since_ms)) = lock(&self.waits).get(&status.workflow).cloned() else {
+        let Some(wait) = lock(&self.waits).get(&status.workflow).cloned() else {
             return;
         };
-        let node = older.node_name;
-        let extent = older.keys.map_or("", |_| " of some keys");
-        let outage = ConnectorOutageStatus {
-            blocked: format!(
-                "node `{node}` must deliver its older messages{extent} first, which needs both that node \
-                 and the sink to be up; if the node will not return, declare its backlog lost"
-            ),
-            blocked_since_ms: since_ms,
-            blocked_latest_ms: since_ms,
-            failures: 0,
-        };
         for sink in &mut status.sinks {
-            sink.trouble.get_or_insert_with(|| outage.clone());
+            if sink.trouble.is_none() {
+                wait.explain(sink);
+            }
         }
     }
 

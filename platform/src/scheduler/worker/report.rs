@@ -545,6 +545,9 @@ impl WorkerReporter {
             .take(STREAMS_MAX)
             .map(|backlog| ReportedBacklog {
                 is_orphaned: backlog.is_orphaned(),
+                undelivered: (self.context.engine.workflow(&backlog.scope))
+                    .filter(|_| backlog.is_orphaned())
+                    .map(|drain| drain.status().buffered),
                 workflow: backlog.workflow,
                 stream: backlog.stream,
                 epoch: backlog.epoch,

@@ -231,11 +231,11 @@ impl WorkflowService for ApiBackend {
             }
         };
 
-        let has_no_blocker = matches!(command, SinkControlCommand::DeadLetter(None))
+        let has_no_blocker = matches!(command, SinkControlCommand::DeadLetter(_))
             && result
                 .as_ref()
                 .is_err_and(|error| error.kind == PlatformErrorKind::Conflict);
-        if has_no_blocker && unblock_orphan(&self.context, workflow, sink).await {
+        if has_no_blocker && unblock_orphan(&self.context, workflow, sink, command).await {
             return Ok(());
         }
         result

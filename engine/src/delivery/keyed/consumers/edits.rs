@@ -174,7 +174,7 @@ impl EditComparison {
             let outputs = timeout(CHUNK_TIMEOUT, outputs).await.ok().transpose()?;
             Ok(outputs.map(|outputs| RehearsedChunk {
                 last_seq,
-                outputs,
+                outputs: outputs.with_barriers(),
                 elapsed: started.elapsed(),
             }))
         });

@@ -3,7 +3,7 @@
 //! A parked message stays in the queue of its old key. The later edits are rehearsed on its input to find
 //! the keys that they would give it. The queues that share such a key are then served in log order.
 //!
-//! If it has no input, its own steps are rehearsed on the later messages instead.
+//! If that is impossible, what accepted it is tried on the later messages instead: see [`Doubt`].
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -18,7 +18,7 @@ use crate::{
     delivery::{
         SinkDelivery,
         keyed::{edits::KeyEdits, record::BARRIERS},
-        reload::{ParkedEvaluator, rehearse_buffered},
+        reload::{ParkedEvaluator, read_inputs, rehearse_buffered},
     },
     plan::LaneKey,
     primitives::stop::StopReason,
@@ -35,8 +35,18 @@ pub(super) const REHEARSAL_TIMEOUT: Duration = Duration::from_mins(1);
 pub(super) struct KeyMoves {
     /// For each new key, the parked keys with messages that now have it, and the last such message.
     moved: HashMap<u64, HashMap<u64, u64>>,
-    /// For each version, the parked keys with messages of it that have no input, and the last such message.
-    opaque: BTreeMap<u64, HashMap<u64, u64>>,
+    /// For each doubt, the parked keys with messages that it concerns, and the last such message.
+    opaque: BTreeMap<Doubt, HashMap<u64, u64>>,
+}
+
+/// Why the new keys of parked messages are unknown.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Doubt {
+    /// Those of this version have no input. A later message waits if that version would have given it their key.
+    NoInput(u64),
+    /// They lack what an edit reads keys from, such as a header. They are presumed to keep their keys, and a
+    /// message of that edit waits if it has not kept its own.
+    SourceKey { accepted_by: u64, edit: u64 },
 }
 
 impl KeyMoves {
@@ -56,36 +66,45 @@ impl KeyMoves {
         }
     }
 
-    /// Returns the messages that earlier steps would have given an opaque key, and their own have not.
-    /// The records are given by sequence number and key.
+    /// Returns the records that must wait because of a doubt. They are given by sequence number and key.
     pub(super) async fn disputed(
         &self,
         delivery: &SinkDelivery,
+        edits: &KeyEdits,
         records: &BTreeSet<(u64, u64)>,
     ) -> BTreeSet<u64> {
         let mut disputed = BTreeSet::new();
-        for (&from, opaque) in &self.opaque {
-            let [version, next, ..] = delivery.steps.versions.since(from) else {
-                continue;
-            };
-            let later = records.range((next.from, 0)..);
-            let seqs: Vec<u64> = later.map(|(seq, _)| *seq).collect();
+        for (doubt, opaque) in &self.opaque {
+            let mut seqs: Vec<u64> = records.iter().map(|(seq, _)| *seq).collect();
+            let found = match *doubt {
+                Doubt::NoInput(from) => {
+                    let [version, next, ..] = delivery.steps.versions.since(from) else {
+                        continue;
+                    };
+                    seqs.retain(|seq| *seq >= next.from);
 
-            let outputs = rehearse_buffered(delivery.steps.as_if(version), delivery, &seqs);
-            // In doubt, all wait. The read also fails if they have stopped waiting, and are delivered.
-            let Ok(Ok(outputs)) = timeout(REHEARSAL_TIMEOUT, outputs).await else {
-                // Later versions concern only a subset of these.
-                disputed.extend(seqs);
-                break;
-            };
-            for (seq, outputs) in outputs {
-                let mut old_keys = outputs
-                    .iter()
-                    .map(|output| delivery.queue_of(RecordId { seq, part: 0 }, output));
-                if old_keys.any(|key| opaque.contains_key(&key) && !records.contains(&(seq, key))) {
-                    disputed.insert(seq);
+                    let outputs = rehearse_buffered(delivery.steps.as_if(version), delivery, &seqs);
+                    let outputs = timeout(REHEARSAL_TIMEOUT, outputs).await;
+                    let is_taken = |seq: u64, output: &Message| {
+                        let key = delivery.queue_of(RecordId { seq, part: 0 }, output);
+                        opaque.contains_key(&key) && !records.contains(&(seq, key))
+                    };
+                    outputs.ok().and_then(Result::ok).map(|mut outputs| {
+                        outputs.retain(|seq, outputs| outputs.iter().any(|it| is_taken(*seq, it)));
+                        outputs.into_keys().collect()
+                    })
                 }
-            }
+                Doubt::SourceKey { accepted_by, edit } => {
+                    seqs.retain(|seq| edits.of(*seq) == edit);
+                    rekeyed(delivery, edits, accepted_by, &seqs).await
+                }
+            };
+
+            // In doubt, all wait. A read also fails if they have stopped waiting, and are delivered.
+            let Some(found) = found else {
+                return records.iter().map(|(seq, _)| *seq).collect();
+            };
+            disputed.extend(found);
         }
         disputed
     }
@@ -108,8 +127,8 @@ impl KeyMoves {
         for (key, old_keys) in other.moved {
             merge_last(self.moved.entry(key).or_default(), old_keys);
         }
-        for (version, keys) in other.opaque {
-            merge_last(self.opaque.entry(version).or_default(), keys);
+        for (doubt, keys) in other.opaque {
+            merge_last(self.opaque.entry(doubt).or_default(), keys);
         }
         self.moved.len() <= MOVES_MAX
     }
@@ -146,10 +165,7 @@ impl KeyMoves {
                     .versions
                     .for_seq(record.seq)
                     .map_or(0, |version| version.from);
-                self.opaque
-                    .entry(from)
-                    .or_default()
-                    .insert(record.key, record.seq);
+                self.doubt(Doubt::NoInput(from), record);
                 is_known &= !is_redefined(evaluator, edits, record)
                     && edits.definition_at(record.seq, false) == edits.definition_at(edit, false);
             }
@@ -157,9 +173,15 @@ impl KeyMoves {
                 continue;
             }
 
-            let evaluated = edits.rehearse(edit, inputs).await?;
+            let rehearsal = edits.rehearse(edit, inputs).await?;
             for record in earlier.iter().filter(|record| record.input.is_some()) {
-                let outputs = evaluated.get(&record.seq).map_or(&[][..], Vec::as_slice);
+                if rehearsal.unknown.contains(&record.seq) {
+                    let accepted_by = edits.of(record.seq);
+                    self.doubt(Doubt::SourceKey { accepted_by, edit }, record);
+                    is_known &= delivery.ordering.presumes_keys;
+                }
+
+                let outputs = (rehearsal.outputs.get(&record.seq)).map_or(&[][..], Vec::as_slice);
                 let share = if outputs.len() == record.split.len() && !outputs.is_empty() {
                     record.parts.clone()
                 } else {
@@ -171,6 +193,11 @@ impl KeyMoves {
             }
         }
         Ok(is_known && self.moved.len() <= MOVES_MAX)
+    }
+
+    fn doubt(&mut self, doubt: Doubt, record: &ParkedRecord) {
+        let keys = self.opaque.entry(doubt).or_default();
+        keys.insert(record.key, record.seq);
     }
 
     /// Returns `false` if the message must now precede those of all keys.
@@ -221,6 +248,25 @@ impl KeyMoves {
         });
         holds
     }
+}
+
+/// Returns the messages to which an earlier edit's settings may have given another key, unless some cannot be read.
+async fn rekeyed(
+    delivery: &SinkDelivery,
+    edits: &KeyEdits,
+    earlier: u64,
+    mut seqs: &[u64],
+) -> Option<Vec<u64>> {
+    let mut found: Vec<u64> = Vec::new();
+    while !seqs.is_empty() {
+        let inputs = read_inputs(&delivery.buffer, seqs).await.ok()?;
+        let last = inputs.last()?.seq;
+        seqs = &seqs[seqs.partition_point(|seq| *seq <= last)..];
+
+        let changed = (inputs.iter()).filter(|input| !edits.has_same_key(earlier, input));
+        found.extend(changed.map(|input| input.seq));
+    }
+    Some(found)
 }
 
 fn merge_last(last_seqs: &mut HashMap<u64, u64>, others: HashMap<u64, u64>) {

@@ -19,8 +19,8 @@ const BLAMED_MAX: usize = 16_384;
 
 #[derive(Default)]
 pub(super) struct KeyBlame {
-    /// For each key, the serial number of its first attempt that was refused.
-    suspects: HashMap<u64, u64>,
+    /// For each key, the serial number and end of its first attempt that was refused.
+    suspects: HashMap<u64, (u64, Instant)>,
     /// The suspects that a success has overtaken.
     overtaken: HashSet<u64>,
     blamed: BTreeMap<u64, BlameClock>,
@@ -71,26 +71,39 @@ impl KeyBlame {
         self.blamed.contains_key(&key)
     }
 
+    pub(super) fn has_unexplained(&self) -> bool {
+        !self.unexplained.is_empty()
+    }
+
     pub(super) fn record_success(&mut self, serial: u64) {
+        self.overtake(|(refused, _)| refused < serial);
+    }
+
+    /// Records that another node's request has succeeded, given when it was sent.
+    pub(super) fn record_success_elsewhere(&mut self, sent: Instant) {
+        self.overtake(|(_, refused)| refused < sent);
+    }
+
+    fn overtake(&mut self, is_earlier: impl Fn((u64, Instant)) -> bool) {
         if !self.suspects.is_empty() {
-            let overtaken = self.suspects.extract_if(|_, refused| *refused < serial);
+            let overtaken = self.suspects.extract_if(|_, attempt| is_earlier(*attempt));
             self.overtaken.extend(overtaken.map(|(key, _)| key));
         }
         self.unexplained.clear();
     }
 
     /// Suspects a key of the refusal of an attempt.
-    pub(super) fn suspect(&mut self, key: u64, serial: u64) {
+    pub(super) fn suspect(&mut self, key: u64, serial: u64, now: Instant) {
         if !self.is_blamed(key) && !self.overtaken.contains(&key) {
-            self.suspects.entry(key).or_insert(serial);
+            self.suspects.entry(key).or_insert((serial, now));
         }
     }
 
-    pub(super) fn record_refusal(&mut self, key: u64, serial: u64) {
+    pub(super) fn record_refusal(&mut self, key: u64, serial: u64, now: Instant) {
         if self.overtaken.remove(&key) {
             self.blame(key);
         }
-        self.suspect(key, serial);
+        self.suspect(key, serial, now);
     }
 
     pub(super) fn blame(&mut self, key: u64) {
@@ -169,15 +182,16 @@ mod tests {
 
     #[test]
     fn i14_only_a_later_request_shows_that_the_service_works() {
+        let now = Instant::now();
         let mut blame = KeyBlame::default();
-        blame.record_refusal(7, 2);
+        blame.record_refusal(7, 2, now);
         blame.record_success(1);
-        blame.record_refusal(7, 4);
+        blame.record_refusal(7, 4, now);
         assert!(!blame.is_blamed(7));
 
         blame.record_success(3);
         assert!(!blame.is_blamed(7));
-        blame.record_refusal(7, 5);
+        blame.record_refusal(7, 5, now);
         assert!(blame.is_blamed(7));
 
         blame.record_settled(7, true, true);

@@ -54,6 +54,7 @@ impl KeyScheduler {
                 }
                 self.pool.record_success(started, now);
                 self.blame.record_success(request.serial);
+                self.last_success = self.last_success.max(Some(started));
                 self.last_failure = None;
                 self.failing_since = None;
                 self.pool.pause(now + pause);
@@ -106,6 +107,10 @@ impl KeyScheduler {
         started: Instant,
         now: Instant,
     ) {
+        // Without an answer, the cause may be this node's own connection.
+        if failure.class == FailureClass::Refused {
+            self.adopt_later_owners_success(now);
+        }
         self.last_failure = Some(failure.class);
         self.failing_since.get_or_insert(now);
         self.judge_key(&mut request, failure.class, now);
@@ -162,6 +167,20 @@ impl KeyScheduler {
         }
     }
 
+    /// I13: a former owner has only its failing keys left, so the next owner must show that the service works.
+    fn adopt_later_owners_success(&mut self, now: Instant) {
+        let known_until = self.failing_since.max(self.later_owners_success);
+        let sent = self.flow.later_owners_success();
+        let Some(sent) = sent.filter(|sent| known_until.is_some_and(|known| known < *sent)) else {
+            return;
+        };
+
+        self.later_owners_success = Some(sent);
+        self.pool.record_success_elsewhere(now);
+        self.blame.record_success_elsewhere(sent);
+        self.trial_keys = 0;
+    }
+
     /// Adds a failure to the evidence against the request's key.
     fn judge_key(&mut self, request: &mut KeyedRequest, class: FailureClass, now: Instant) {
         let Some((key, limit)) = self
@@ -179,7 +198,7 @@ impl KeyScheduler {
         if request.first().trouble == Trouble::Blamed {
             self.blame.blame(key);
         }
-        self.blame.record_refusal(key, request.serial);
+        self.blame.record_refusal(key, request.serial, now);
         if self.blame.is_blamed(key) {
             request.history.blame_key();
         }
@@ -412,7 +431,7 @@ impl KeyScheduler {
             half.is_half = true;
             // If the other half succeeds, this one was the cause.
             if let Some(key) = self.blameable_key(&half).filter(|_| request.refusals > 0) {
-                self.blame.suspect(key, self.attempts);
+                self.blame.suspect(key, self.attempts, now);
             }
             self.schedule(half, now);
         }

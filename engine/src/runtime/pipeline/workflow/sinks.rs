@@ -1,9 +1,14 @@
 //! The lag and flow of a running workflow's sinks, and their manual controls.
 
-use std::{collections::BTreeSet, sync::atomic::Ordering, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::atomic::Ordering,
+    time::Duration,
+};
 
 use hermod_sdk::{Text, internal::QueueSettings};
 use hermod_wal::Log;
+use tokio::time::Instant;
 
 use super::Workflow;
 use crate::{
@@ -30,6 +35,23 @@ impl Workflow {
     #[doc(hidden)]
     pub async fn backlog_keys(&self) -> Option<BacklogKeys> {
         self.shared.checkpoint.get()?.backlog_keys().await
+    }
+
+    /// Returns when each sink sent its latest request that has succeeded. No release promises this.
+    #[doc(hidden)]
+    pub fn last_successes(&self) -> BTreeMap<String, Instant> {
+        let sinks = self.shared.plan.sinks.iter().zip(&self.shared.flows);
+        sinks
+            .filter_map(|(sink, flow)| Some((sink.id.to_string(), flow.last_success()?)))
+            .collect()
+    }
+
+    /// Tells the drain of an orphaned backlog of such a request of a later owner. No release promises this.
+    #[doc(hidden)]
+    pub fn record_later_owners_success(&self, sink: &str, sent: Instant) {
+        if let Some(flow) = self.find_flow(sink) {
+            flow.record_later_owners_success(sent);
+        }
     }
 
     /// Returns the workflow's lag, or `None` if it keeps up. It is behind if that exceeds `limit`.
