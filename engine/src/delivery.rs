@@ -98,6 +98,7 @@ use tables::SinkTables;
 
 pub(crate) use consumer::FeedConsumer;
 pub(crate) use flow::FlowControl;
+pub use flow::ServiceEvidence;
 pub(crate) use healing::HealingSetup;
 pub(crate) use keyed::KeyedSetup;
 pub(crate) use read_ahead::FeedReadAhead;

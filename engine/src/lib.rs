@@ -114,6 +114,7 @@ pub mod internal {
     pub use crate::buffer::ownership::BacklogKeys;
     pub use crate::buffer::tombstone::{WorkflowDeletion, WorkflowTombstone};
     pub use crate::dead_letter::replay_tally::{AutomaticReplay, ReplayTrigger};
+    pub use crate::delivery::ServiceEvidence;
     pub use crate::delivery::queue_calls::{
         QueueError, QueueRequest, QueueResponse, ReceiptError, ReceiptUpdate, ReceiveOptions,
         ReceivedMessage, VISIBILITY_MAX,

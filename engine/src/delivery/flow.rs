@@ -52,8 +52,8 @@ pub(crate) struct FlowControl {
     /// How many batches ran out of retries since the last success.
     exhausted: AtomicU32,
     keyed: Mutex<KeyedFlow>,
-    /// When a later owner of the workflow sent its latest request that has succeeded.
-    later_owners_success: Mutex<Option<Instant>>,
+    /// What the workflow's owner has seen, if this is the drain of an orphaned backlog.
+    owners_evidence: Mutex<ServiceEvidence>,
     /// How many messages a queue has dropped in this run, and when it last did.
     drops: Mutex<(u64, Option<u64>)>,
     /// Set once a queue takes requests.
@@ -67,7 +67,16 @@ pub(super) struct KeyedFlow {
     pub(super) requests_max: Option<usize>,
     pub(super) bottleneck: Option<String>,
     pub(super) queue: Option<QueueDepth>,
-    pub(super) last_success: Option<Instant>,
+    pub(super) evidence: ServiceEvidence,
+}
+
+/// What the requests of a sink that is written per key show of its service.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ServiceEvidence {
+    /// When the latest request that has succeeded was sent.
+    pub last_success: Option<Instant>,
+    /// Whether a key has begun to fail since, which may be an outage.
+    pub is_in_doubt: bool,
 }
 
 impl FlowControl {
@@ -85,7 +94,7 @@ impl FlowControl {
             step_eviction: Eviction::default(),
             exhausted: AtomicU32::default(),
             keyed: Mutex::default(),
-            later_owners_success: Mutex::default(),
+            owners_evidence: Mutex::default(),
             drops: Mutex::default(),
             queue: OnceLock::new(),
         }
@@ -143,17 +152,18 @@ impl FlowControl {
         self.keyed.lock()
     }
 
-    /// Returns when the latest request that has succeeded was sent, if the sink is written per key.
-    pub(crate) fn last_success(&self) -> Option<Instant> {
-        self.keyed().last_success
+    pub(crate) fn evidence(&self) -> ServiceEvidence {
+        self.keyed().evidence
     }
 
-    pub(super) fn later_owners_success(&self) -> Option<Instant> {
-        *self.later_owners_success.lock()
+    pub(super) fn owners_evidence(&self) -> ServiceEvidence {
+        *self.owners_evidence.lock()
     }
 
-    pub(crate) fn record_later_owners_success(&self, sent: Instant) {
-        *self.later_owners_success.lock() = Some(sent);
+    pub(crate) fn add_owners_evidence(&self, evidence: ServiceEvidence) {
+        let mut known = self.owners_evidence.lock();
+        known.last_success = known.last_success.max(evidence.last_success);
+        known.is_in_doubt = evidence.is_in_doubt;
     }
 
     /// Returns a receiver that changes with every control, and counts the requests to retry.

@@ -353,7 +353,9 @@ impl KeyedDelivery {
             return Ok(false);
         }
 
-        let lets_others_pass = self.setup.isolates_keys || self.scheduler.lacks_evidence(now);
+        let lets_others_pass = self.setup.isolates_keys
+            || self.scheduler.is_overdue(now)
+            || self.parking.has_earlier_keys();
         let subjects = ParkingSubjects {
             scheduler: &mut self.scheduler,
             window: &mut self.window,

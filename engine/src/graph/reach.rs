@@ -14,6 +14,9 @@ pub(super) enum StepReach {
 }
 
 impl StepReach {
+    /// Any step can write to the metadata, if only its error.
+    const METADATA: Self = Self::Fields(Vec::new());
+
     pub(super) fn of<'a>(paths: impl IntoIterator<Item = &'a FieldPath>) -> Self {
         let paths = paths.into_iter().map(|path| path.as_str().to_owned());
         Self::Fields(paths.collect())
@@ -39,7 +42,7 @@ impl CompiledGraph {
 
         self.steps.iter().any(|step| match &step.action {
             StepAction::Source(_) | StepAction::Sink(..) => false,
-            StepAction::Transform(_) | StepAction::Approve(_) => StepReach::of([]).covers(key),
+            StepAction::Transform(_) | StepAction::Approve(_) => StepReach::METADATA.covers(key),
             StepAction::Reshape(_, reach) => reach.covers(key),
             StepAction::Lookup(lookup) => lookup.reach().covers(key),
             StepAction::Stateful(_) => true,

@@ -192,18 +192,23 @@ fn i13_a_failing_key_does_not_hold_up_the_next_owner() {
     sweep_seeds(if is_long_run() { 100 } else { 6 }).for_each(play);
 }
 
+fn keyed(n: usize, team: &'static str) -> Message {
+    message(n, team).with_key(team)
+}
+
 /// The former owner's last message fails, so it cannot tell whether the service works.
 #[test]
 fn i13_the_next_owner_shows_whether_a_former_one_has_a_failing_key_or_an_outage() {
-    for (edition, is_outage) in [(2, false), (2, true), (3, false), (3, true)] {
+    // The edition, and from which message on the service refuses all.
+    for (edition, outage) in [(2, 99), (2, 0), (3, 99), (3, 0), (3, 12)] {
+        let is_outage = outage < 40;
         let service = KeyedService::new(RequestUnit::Message, 1000);
         let mut scenario = KeyedScenario::new(&service, 0, 4);
         scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
         scenario.set_edition(edition);
         scenario.set("dead_letter_after", 20_000);
-        let keyed = |n, team: &'static str| message(n, team).with_key(team);
         scenario.source.add([keyed(0, "A")]);
-        service.fail(move |numbers| (is_outage || numbers[0] == 0).then_some(Answered));
+        service.fail(move |numbers| (numbers[0] >= outage || numbers[0] == 0).then_some(Answered));
 
         let next_dir = tempfile::tempdir().unwrap();
         let logs = [scenario.dir.path(), next_dir.path()].map(open_log);
@@ -229,12 +234,12 @@ fn i13_the_next_owner_shows_whether_a_former_one_has_a_failing_key_or_an_outage(
             for n in 10..40 {
                 source.add([keyed(n, "B")]);
                 sleep(Duration::from_secs(5)).await;
-                for (sink, sent) in next.last_successes() {
-                    orphan.record_later_owners_success(&sink, sent);
+                for (sink, evidence) in next.service_evidence() {
+                    orphan.add_owners_evidence(&sink, evidence);
                 }
                 if n == 11 {
                     let has_passed = !service.state().accepted.is_empty();
-                    assert_eq!(has_passed, edition == 3 && !is_outage);
+                    assert_eq!(has_passed, edition == 3 && outage > 0);
                 }
             }
 
@@ -249,6 +254,36 @@ fn i13_the_next_owner_shows_whether_a_former_one_has_a_failing_key_or_an_outage(
             assert_eq!(of_key, if is_outage { vec![0, 1] } else { vec![1] });
         }));
     }
+}
+
+#[test]
+fn i13_a_former_owner_that_only_waits_for_an_earlier_one_tells_its_keys_in_edition_2() {
+    let service = KeyedService::new(RequestUnit::Message, 1000);
+    let mut scenario = scenario(&service, 2);
+    scenario.plan.source = pull_source(&MemorySource::new([keyed(0, "A")]));
+    service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
+
+    let next_dir = tempfile::tempdir().unwrap();
+    let logs = [scenario.dir.path(), next_dir.path()].map(open_log);
+    runtime().block_on(with_ticking_clock(async {
+        let engines = (logs.each_ref()).map(|log| limits::engine(log, scenario.limits));
+        let ownership = MemoryCheckpointStore::default().ownership(1, 1);
+        let first = engines[0].start_owned(scenario.plan.clone(), ownership);
+        let first = first.await.unwrap();
+        until(&first, || !service.state().requests.is_empty()).await;
+        first.drain(Duration::from_secs(5)).await;
+        service.state().in_flight.clear();
+        let orphan = drain_orphan(&engines[0], &scenario, &[]).await;
+
+        scenario.plan.source = pull_source(&MemorySource::new([keyed(1, "A"), keyed(2, "B")]));
+        let mut ownership = MemoryCheckpointStore::default().ownership(2, 2);
+        ownership.replica = Arc::new(FormerOwner::new(orphan));
+        let second = engines[1].start_owned(scenario.plan.clone(), ownership);
+        let second = second.await.unwrap();
+        until(&second, || service.state().accepted == [2]).await;
+        second.drain(Duration::from_secs(5)).await;
+        assert!(second.backlog_keys().await.is_some());
+    }));
 }
 
 #[test]
@@ -333,7 +368,6 @@ fn i13_an_edit_that_cannot_change_keys_needs_no_former_owner() {
         scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
         scenario.set_edition(3);
         scenario.set("shard_key", shard_key);
-        let keyed = |n, team: &'static str| message(n, team).with_key(team);
         scenario.source.add([keyed(0, "A"), keyed(1, "B")]);
         service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
 

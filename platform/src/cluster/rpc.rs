@@ -113,8 +113,16 @@ pub(crate) enum NodeRuntimeRequest {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct NodeFormerOwnerRequest {
     pub(crate) stream: String,
-    /// For the sinks with a new success, how many milliseconds ago the owner sent that request.
-    pub(crate) successes: Vec<(String, u64)>,
+    pub(crate) sinks: Vec<OwnersEvidence>,
+}
+
+/// What a sink of the owner has seen of its service.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct OwnersEvidence {
+    pub(crate) sink: String,
+    /// How long ago it sent its latest request that has succeeded, unless an earlier call has told that.
+    pub(crate) success_age_ms: Option<u64>,
+    pub(crate) is_in_doubt: bool,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -265,7 +265,6 @@ impl ConsumerQueue {
                 )
             });
         *delivery.flow.keyed() = KeyedFlow {
-            last_success: None,
             queue: Some(QueueDepth::new(0, self.attempts.in_flight() as u64)),
             bottleneck: self.describe_limit().or(repeats),
             ..KeyedFlow::default()

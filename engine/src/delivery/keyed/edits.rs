@@ -1,7 +1,10 @@
 //! The edits that may have given a buffer's messages other keys: those of the steps, and those of the
 //! sources' settings for keys (I4). An edit is known by the first sequence number that it accepted.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 
@@ -26,14 +29,14 @@ pub(super) struct KeyEdits {
 pub(super) struct EditRehearsal {
     pub(super) outputs: StepOutputs,
     /// The messages whose new key cannot be computed. They went through the steps with their old one.
-    pub(super) unknown: BTreeSet<u64>,
+    pub(super) unknown: BTreeMap<u64, UnknownKey>,
 }
 
 impl EditRehearsal {
     /// Returns the outputs, with those whose key is unknown as barriers.
     pub(super) fn with_barriers(mut self) -> StepOutputs {
         for (seq, outputs) in &mut self.outputs {
-            if self.unknown.contains(seq) {
+            if self.unknown.contains_key(seq) {
                 outputs.iter_mut().for_each(LaneKey::mark_as_barrier);
             }
         }
@@ -96,7 +99,7 @@ impl KeyEdits {
         for input in &mut inputs {
             match self.key_of(edit, input) {
                 Ok(key) => input.message.key = key,
-                Err(UnknownKey) => drop(rehearsal.unknown.insert(input.seq)),
+                Err(cause) => drop(rehearsal.unknown.insert(input.seq, cause)),
             }
         }
         rehearsal.outputs = rehearse(steps.as_if(version), self.delivery.index, inputs).await?;

@@ -16,7 +16,7 @@ use super::{
     request::{AbandonedRecords, KeyedRequest},
 };
 use crate::{
-    delivery::FlowControl,
+    delivery::{FlowControl, ServiceEvidence},
     plan::{DeliveryPlan, OnOutage},
     primitives::{
         backoff::Backoff,
@@ -90,8 +90,8 @@ pub(super) struct KeyScheduler {
     failing_since: Option<Instant>,
     /// When the latest request that has succeeded was sent.
     last_success: Option<Instant>,
-    /// The same for a later owner, as far as it has counted here.
-    later_owners_success: Option<Instant>,
+    /// The same for the workflow's owner, as far as it has counted in the drain of an orphaned backlog.
+    owners_success: Option<Instant>,
     /// The number of successes when a message last gave way to a barrier.
     yielded_after: Option<u64>,
     /// How many new requests have probed an outage.
@@ -122,7 +122,7 @@ impl KeyScheduler {
             clocks: clocks.records,
             failing_since: None,
             last_success: None,
-            later_owners_success: None,
+            owners_success: None,
             yielded_after: None,
             probes: 0,
             attempts: 0,
@@ -151,16 +151,16 @@ impl KeyScheduler {
         now - self.failing_since.unwrap_or(now)
     }
 
-    pub(super) fn last_success(&self) -> Option<Instant> {
-        self.last_success
+    pub(super) fn evidence(&self) -> ServiceEvidence {
+        ServiceEvidence {
+            last_success: self.last_success,
+            is_in_doubt: self.blame.has_unexplained(),
+        }
     }
 
-    /// Returns whether messages have failed for long, and only other keys could show that they are the cause.
-    pub(super) fn lacks_evidence(&self, now: Instant) -> bool {
-        match self.options.dead_letter_after {
-            Some(limit) => self.failing_for(now) >= limit && self.blame.has_unexplained(),
-            None => self.failing_for(now) >= HANDOVER_PATIENCE,
-        }
+    /// Returns whether nothing has succeeded for as long as one message may fail.
+    pub(super) fn is_overdue(&self, now: Instant) -> bool {
+        self.failing_for(now) >= self.options.dead_letter_after.unwrap_or(HANDOVER_PATIENCE)
     }
 
     pub(super) fn take_abandoned(&mut self) -> Vec<AbandonedRecords> {

@@ -185,7 +185,7 @@ impl KeyedStatus {
             breaker: Some(breaker),
             requests_max: Some(pool.limit()),
             queue: None,
-            last_success: scheduler.last_success(),
+            evidence: scheduler.evidence(),
             bottleneck,
         };
     }

@@ -20,7 +20,7 @@ use crate::{
         keyed::{edits::KeyEdits, record::BARRIERS},
         reload::{ParkedEvaluator, read_inputs, rehearse_buffered},
     },
-    plan::LaneKey,
+    plan::{LaneKey, UnknownKey},
     primitives::stop::StopReason,
     storage::{parked::ParkedRecord, settled::RecordId},
 };
@@ -44,9 +44,9 @@ pub(super) struct KeyMoves {
 enum Doubt {
     /// Those of this version have no input. A later message waits if that version would have given it their key.
     NoInput(u64),
-    /// They lack what an edit reads keys from, such as a header. They are presumed to keep their keys, and a
+    /// They lack the header that an edit reads keys from. They are presumed to keep their keys, and a
     /// message of that edit waits if it has not kept its own.
-    SourceKey { accepted_by: u64, edit: u64 },
+    Header { accepted_by: u64, edit: u64 },
 }
 
 impl KeyMoves {
@@ -75,26 +75,10 @@ impl KeyMoves {
     ) -> BTreeSet<u64> {
         let mut disputed = BTreeSet::new();
         for (doubt, opaque) in &self.opaque {
-            let mut seqs: Vec<u64> = records.iter().map(|(seq, _)| *seq).collect();
             let found = match *doubt {
-                Doubt::NoInput(from) => {
-                    let [version, next, ..] = delivery.steps.versions.since(from) else {
-                        continue;
-                    };
-                    seqs.retain(|seq| *seq >= next.from);
-
-                    let outputs = rehearse_buffered(delivery.steps.as_if(version), delivery, &seqs);
-                    let outputs = timeout(REHEARSAL_TIMEOUT, outputs).await;
-                    let is_taken = |seq: u64, output: &Message| {
-                        let key = delivery.queue_of(RecordId { seq, part: 0 }, output);
-                        opaque.contains_key(&key) && !records.contains(&(seq, key))
-                    };
-                    outputs.ok().and_then(Result::ok).map(|mut outputs| {
-                        outputs.retain(|seq, outputs| outputs.iter().any(|it| is_taken(*seq, it)));
-                        outputs.into_keys().collect()
-                    })
-                }
-                Doubt::SourceKey { accepted_by, edit } => {
+                Doubt::NoInput(from) => taken_from(delivery, from, opaque, records).await,
+                Doubt::Header { accepted_by, edit } => {
+                    let mut seqs: Vec<u64> = records.iter().map(|(seq, _)| *seq).collect();
                     seqs.retain(|seq| edits.of(*seq) == edit);
                     rekeyed(delivery, edits, accepted_by, &seqs).await
                 }
@@ -175,10 +159,13 @@ impl KeyMoves {
 
             let rehearsal = edits.rehearse(edit, inputs).await?;
             for record in earlier.iter().filter(|record| record.input.is_some()) {
-                if rehearsal.unknown.contains(&record.seq) {
-                    let accepted_by = edits.of(record.seq);
-                    self.doubt(Doubt::SourceKey { accepted_by, edit }, record);
-                    is_known &= delivery.ordering.presumes_keys;
+                match rehearsal.unknown.get(&record.seq) {
+                    Some(UnknownKey::Header) if delivery.ordering.presumes_keys => {
+                        let accepted_by = edits.of(record.seq);
+                        self.doubt(Doubt::Header { accepted_by, edit }, record);
+                    }
+                    Some(_) => is_known = false,
+                    None => {}
                 }
 
                 let outputs = (rehearsal.outputs.get(&record.seq)).map_or(&[][..], Vec::as_slice);
@@ -248,6 +235,31 @@ impl KeyMoves {
         });
         holds
     }
+}
+
+/// Returns the messages that an earlier version would have given one of these keys, and their own has not.
+/// Returns `None` if that version cannot be tried on them.
+async fn taken_from(
+    delivery: &SinkDelivery,
+    from: u64,
+    keys: &HashMap<u64, u64>,
+    records: &BTreeSet<(u64, u64)>,
+) -> Option<Vec<u64>> {
+    let [version, next, ..] = delivery.steps.versions.since(from) else {
+        return Some(Vec::new());
+    };
+    let later = records.range((next.from, 0)..);
+    let seqs: Vec<u64> = later.map(|(seq, _)| *seq).collect();
+
+    let rehearsal = rehearse_buffered(delivery.steps.as_if(version), delivery, &seqs);
+    let mut outputs = timeout(REHEARSAL_TIMEOUT, rehearsal).await.ok()?.ok()?;
+    outputs.retain(|&seq, outputs| {
+        outputs.iter().any(|output| {
+            let key = delivery.queue_of(RecordId { seq, part: 0 }, output);
+            keys.contains_key(&key) && !records.contains(&(seq, key))
+        })
+    });
+    Some(outputs.into_keys().collect())
 }
 
 /// Returns the messages to which an earlier edit's settings may have given another key, unless some cannot be read.

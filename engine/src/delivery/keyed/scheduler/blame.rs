@@ -19,8 +19,8 @@ const BLAMED_MAX: usize = 16_384;
 
 #[derive(Default)]
 pub(super) struct KeyBlame {
-    /// For each key, the serial number and end of its first attempt that was refused.
-    suspects: HashMap<u64, (u64, Instant)>,
+    /// For each key, its first attempt that was refused.
+    suspects: HashMap<u64, Refusal>,
     /// The suspects that a success has overtaken.
     overtaken: HashSet<u64>,
     blamed: BTreeMap<u64, BlameClock>,
@@ -28,6 +28,11 @@ pub(super) struct KeyBlame {
     unexplained: HashSet<u64>,
     /// Whether a checkpoint should store other keys than before.
     is_changed: bool,
+}
+
+struct Refusal {
+    serial: u64,
+    at: Instant,
 }
 
 #[derive(Default)]
@@ -76,17 +81,17 @@ impl KeyBlame {
     }
 
     pub(super) fn record_success(&mut self, serial: u64) {
-        self.overtake(|(refused, _)| refused < serial);
+        self.overtake(|refusal| refusal.serial < serial);
     }
 
     /// Records that another node's request has succeeded, given when it was sent.
     pub(super) fn record_success_elsewhere(&mut self, sent: Instant) {
-        self.overtake(|(_, refused)| refused < sent);
+        self.overtake(|refusal| refusal.at < sent);
     }
 
-    fn overtake(&mut self, is_earlier: impl Fn((u64, Instant)) -> bool) {
+    fn overtake(&mut self, is_earlier: impl Fn(&Refusal) -> bool) {
         if !self.suspects.is_empty() {
-            let overtaken = self.suspects.extract_if(|_, attempt| is_earlier(*attempt));
+            let overtaken = self.suspects.extract_if(|_, refusal| is_earlier(refusal));
             self.overtaken.extend(overtaken.map(|(key, _)| key));
         }
         self.unexplained.clear();
@@ -95,7 +100,9 @@ impl KeyBlame {
     /// Suspects a key of the refusal of an attempt.
     pub(super) fn suspect(&mut self, key: u64, serial: u64, now: Instant) {
         if !self.is_blamed(key) && !self.overtaken.contains(&key) {
-            self.suspects.entry(key).or_insert((serial, now));
+            self.suspects
+                .entry(key)
+                .or_insert(Refusal { serial, at: now });
         }
     }
 

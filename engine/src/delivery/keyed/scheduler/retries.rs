@@ -109,7 +109,7 @@ impl KeyScheduler {
     ) {
         // Without an answer, the cause may be this node's own connection.
         if failure.class == FailureClass::Refused {
-            self.adopt_later_owners_success(now);
+            self.adopt_owners_success(now);
         }
         self.last_failure = Some(failure.class);
         self.failing_since.get_or_insert(now);
@@ -139,9 +139,13 @@ impl KeyScheduler {
 
         let is_exhausted = self.gives_up_in_outage()
             && request.failures > self.options.plan.retry.outage_retries();
-        let is_key_expired = self.is_key_expired(&request, failure.class, wait, now);
+        // I14: only the next owner has the new keys whose failures would show an outage.
+        let is_in_doubt = self.flow.owners_evidence().is_in_doubt;
+        let counted = if is_in_doubt { SinkWait::Nothing } else { wait };
+        let is_key_expired = self.is_key_expired(&request, failure.class, counted, now);
         let is_expired = is_key_expired
-            || self.is_expired(&request, failure.class, wait == SinkWait::Starved, now);
+            || (!is_in_doubt
+                && self.is_expired(&request, failure.class, wait == SinkWait::Starved, now));
 
         if request.records[0].is_table_event() {
             // I4: later rows would overtake its dead letter.
@@ -168,14 +172,14 @@ impl KeyScheduler {
     }
 
     /// I13: a former owner has only its failing keys left, so the next owner must show that the service works.
-    fn adopt_later_owners_success(&mut self, now: Instant) {
-        let known_until = self.failing_since.max(self.later_owners_success);
-        let sent = self.flow.later_owners_success();
+    fn adopt_owners_success(&mut self, now: Instant) {
+        let known_until = self.failing_since.max(self.owners_success);
+        let sent = self.flow.owners_evidence().last_success;
         let Some(sent) = sent.filter(|sent| known_until.is_some_and(|known| known < *sent)) else {
             return;
         };
 
-        self.later_owners_success = Some(sent);
+        self.owners_success = Some(sent);
         self.pool.record_success_elsewhere(now);
         self.blame.record_success_elsewhere(sent);
         self.trial_keys = 0;

@@ -8,13 +8,12 @@ use std::{
 
 use hermod_sdk::{Text, internal::QueueSettings};
 use hermod_wal::Log;
-use tokio::time::Instant;
 
 use super::Workflow;
 use crate::{
     buffer::{WorkflowBuffer, ownership::BacklogKeys},
     delivery::{
-        FlowControl,
+        FlowControl, ServiceEvidence,
         queue_calls::{QueueError, QueueRequest, QueueResponse},
     },
     graph::{sinks_after, stateful_kind},
@@ -37,20 +36,20 @@ impl Workflow {
         self.shared.checkpoint.get()?.backlog_keys().await
     }
 
-    /// Returns when each sink sent its latest request that has succeeded. No release promises this.
+    /// Returns what each sink has seen of its service. No release promises this.
     #[doc(hidden)]
-    pub fn last_successes(&self) -> BTreeMap<String, Instant> {
+    pub fn service_evidence(&self) -> BTreeMap<String, ServiceEvidence> {
         let sinks = self.shared.plan.sinks.iter().zip(&self.shared.flows);
         sinks
-            .filter_map(|(sink, flow)| Some((sink.id.to_string(), flow.last_success()?)))
+            .map(|(sink, flow)| (sink.id.to_string(), flow.evidence()))
             .collect()
     }
 
-    /// Tells the drain of an orphaned backlog of such a request of a later owner. No release promises this.
+    /// Tells that to the drain of an orphaned backlog. No release promises this.
     #[doc(hidden)]
-    pub fn record_later_owners_success(&self, sink: &str, sent: Instant) {
+    pub fn add_owners_evidence(&self, sink: &str, evidence: ServiceEvidence) {
         if let Some(flow) = self.find_flow(sink) {
-            flow.record_later_owners_success(sent);
+            flow.add_owners_evidence(evidence);
         }
     }
 
