@@ -287,6 +287,7 @@ impl TableTracker {
         state.saved_revision
             < match urgency {
                 SaveUrgency::Eventually => state.revision,
+                SaveUrgency::BeforeAcknowledgment => state.commits_revision,
                 SaveUrgency::Now => state.urgent_revision,
                 SaveUrgency::BeforeAppend => state.source_revision,
             }
@@ -311,6 +312,8 @@ impl TableTracker {
 pub(crate) enum SaveUrgency {
     /// Losing it in a crash hides no divergence.
     Eventually,
+    /// Before the source learns that a message is delivered. Nothing else would show that a target has lost it.
+    BeforeAcknowledgment,
     /// Before a cursor advances.
     Now,
     /// Also before the source's position advances. The source does not wait for the marks of sinks,

@@ -20,6 +20,7 @@ use super::{
     ownership::PositionReplica,
     progress::{DeliveryProgress, ProgressSnapshot},
     retention::BufferRetention,
+    table_store::TableStore,
 };
 use crate::{
     observe::{fault::Fault, status::WorkflowStatusReporter},
@@ -60,6 +61,7 @@ pub(crate) struct Checkpointer {
     /// Register for the source position, if the buffer does not store it with the data.
     position_key: Option<String>,
     progress: Arc<DeliveryProgress>,
+    tables: Arc<TableStore>,
     intents: SinkIntents,
     replica: Option<Arc<dyn PositionReplica>>,
     /// Whether positions are acknowledged to the source only at savepoints.
@@ -88,6 +90,7 @@ pub(crate) struct CheckpointSetup<'a> {
     /// Register for the source position, if the buffer does not store it with the data.
     pub(crate) position_key: Option<String>,
     pub(crate) progress: &'a Arc<DeliveryProgress>,
+    pub(crate) tables: Arc<TableStore>,
     pub(crate) intents: SinkIntents,
     pub(crate) replica: Option<Arc<dyn PositionReplica>>,
     /// Whether the workflow creates savepoints when it has a replica.
@@ -130,6 +133,7 @@ impl Checkpointer {
             buffer,
             position_key,
             progress,
+            tables,
             intents,
             replica,
             supports_savepoints,
@@ -151,6 +155,7 @@ impl Checkpointer {
             buffer,
             position_key,
             progress: progress.clone(),
+            tables,
             intents,
             replica,
             awaits_savepoints,
@@ -205,6 +210,9 @@ impl Checkpointer {
         let mut last_checkpoint = self.last_checkpoint.lock().await;
         // The low mark comes first, so that the source is never acknowledged past a stored cursor.
         let low_mark = self.progress.low();
+        if self.position_key.is_some() && low_mark.position != last_checkpoint.position {
+            self.tables.save_commits().await?;
+        }
         let snapshot = self.changes_since(&last_checkpoint);
         let lowest_cursor = snapshot.cursors.iter().copied().min().unwrap_or(0);
         let first_retained = match &self.retention {
@@ -360,6 +368,8 @@ impl Checkpointer {
         let (Some(replica), Some(point)) = (&self.replica, point) else {
             return Ok(());
         };
+        self.tables.save_commits().await?;
+
         // Source partitions that have produced nothing in this run keep their starting position.
         let mut merged = self.start_position.clone();
         source_position::merge(&mut merged, &point.position);

@@ -108,6 +108,15 @@ pub(crate) fn forget_all(log: &Log, workflow: &str, batch: &mut Batch) {
 pub(crate) fn unreported(log: &Log) -> Vec<FormerOffset> {
     let registers = log.registers(keys::FORMER_OFFSETS).into_iter();
     registers
-        .filter_map(|(_, json)| serde_json::from_slice(&json).ok())
+        .filter_map(|(name, json)| {
+            let offset = serde_json::from_slice(&json).inspect_err(|error| {
+                tracing::warn!(
+                    name: "cannot read a former buffer's offset",
+                    register = name, %error,
+                    "cannot read a former buffer's offset, so a loss in its target may go unnoticed"
+                );
+            });
+            offset.ok()
+        })
         .collect()
 }

@@ -6,10 +6,11 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use hermod_sdk::Text;
 use hermod_wal::Batch;
+use tokio::time::{Instant, sleep_until};
 
 use super::ownership::PositionReplica;
 use crate::{
-    primitives::stop::StopReason,
+    primitives::{mutex::Mutex, stop::StopReason},
     storage::{
         keys,
         log::{DataLog, LogError},
@@ -22,6 +23,10 @@ const PART_BYTES: usize = 60 << 10;
 
 /// Delay between attempts while the disk is full.
 const FULL_DISK_DELAY: Duration = Duration::from_secs(1);
+
+/// The status of many tables is large, so a save for commits alone is followed by a pause this many times as long.
+const COMMITS_PAUSE_FACTOR: u32 = 20;
+const COMMITS_PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// Where the status is stored.
 pub(crate) enum TableStorage {
@@ -37,6 +42,7 @@ pub(crate) struct TableStore {
     storage: TableStorage,
     /// Keeps an older revision from overwriting a newer one.
     save_lock: tokio::sync::Mutex<()>,
+    commits_due: Mutex<Instant>,
 }
 
 impl TableStore {
@@ -52,7 +58,26 @@ impl TableStore {
             workflow: workflow.clone(),
             storage,
             save_lock: tokio::sync::Mutex::default(),
+            commits_due: Mutex::new(Instant::now()),
         }
+    }
+
+    /// Returns once a next run would notice that a target has lost what it has committed so far (I17).
+    pub(crate) async fn save_commits(&self) -> Result<(), StopReason> {
+        if !self.tracker.has_unsaved(SaveUrgency::BeforeAcknowledgment) {
+            return Ok(());
+        }
+        if self.tracker.is_empty() {
+            return self.save(SaveUrgency::BeforeAcknowledgment).await;
+        }
+
+        let due = *self.commits_due.lock();
+        sleep_until(due).await;
+        let started = Instant::now();
+        self.save(SaveUrgency::BeforeAcknowledgment).await?;
+        let pause = (started.elapsed() * COMMITS_PAUSE_FACTOR).min(COMMITS_PAUSE_MAX);
+        *self.commits_due.lock() = Instant::now() + pause;
+        Ok(())
     }
 
     /// Returns once all changes of at least this urgency are durable.

@@ -75,6 +75,7 @@ impl BlockWriter {
             window.record(blocks, elapsed);
 
             // I3: the sink has confirmed every row.
+            delivery.record_commits().await?;
             delivery.progress.advance(delivery.index, boundary.clone());
             if is_interrupted {
                 batcher.reread_from(boundary.next);

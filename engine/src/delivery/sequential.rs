@@ -229,6 +229,7 @@ impl<'a> SequentialWriter<'a> {
             match end.await? {
                 // I3: every message in the batch is confirmed or fsynced as a dead letter.
                 BatchWriteEnd::Done(mark) => {
+                    delivery.record_commits().await?;
                     delivery.positions.record(mark.position.as_ref());
                     self.unconfirmed.record(mark, bytes);
                     if self.unconfirmed.is_due() && !self.unconfirmed.flush(sink).await? {

@@ -110,6 +110,10 @@ impl SinkTables {
         self.store.save(SaveUrgency::Now).await
     }
 
+    pub(super) async fn save_commits(&self) -> Result<(), StopReason> {
+        self.store.save_commits().await
+    }
+
     fn diverge(&self, message: &Message, cause: DivergenceCause, reason: &str) {
         if is_table_change(message) {
             let table = message.qualified_table();

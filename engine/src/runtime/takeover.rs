@@ -91,7 +91,7 @@ pub enum StartError {
 /// The state that an owner acquires when it takes over a workflow.
 pub(crate) struct WorkflowTakeover {
     pub(crate) epoch: u64,
-    /// The ID of the log, if there is one and it could be stored.
+    /// The ID of the log, if there is one.
     pub(crate) node: Option<u64>,
     pub(crate) recovered: RecoveredProgress,
     pub(crate) key_history: KeyHistory,
@@ -268,7 +268,7 @@ pub(crate) async fn take_over(
     tracing::debug!(workflow = %plan.id, epoch, fresh, end, low, "took over the workflow");
     Ok(WorkflowTakeover {
         epoch,
-        node: node_id(log).await.ok(),
+        node: Some(node_id(log).await?),
         recovered,
         key_history,
         scope: plan.id.clone(),
@@ -502,7 +502,7 @@ pub(crate) async fn take_over_orphan(
     .await?;
     Ok(WorkflowTakeover {
         epoch,
-        node: node_id(log).await.ok(),
+        node: Some(node_id(log).await?),
         recovered,
         key_history,
         scope: scope.into(),
@@ -621,7 +621,7 @@ pub(crate) async fn node_id(log: &DataLog) -> Result<u64, StartError> {
         return id.ok_or_else(|| corrupt(keys::NODE, &"the ID is too short"));
     }
     let id: u64 = rand::random();
-    log.write(|batch| batch.set(keys::NODE, &id.to_le_bytes()))
+    log.write_reserved(|batch| batch.set(keys::NODE, &id.to_le_bytes()))
         .await?;
     Ok(id)
 }

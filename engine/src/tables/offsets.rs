@@ -24,6 +24,10 @@ impl TableTracker {
         };
         let stream = stream.to_owned();
         *offset = Some(ConfirmedOffset { stream, seq });
+        if state.is_only_record() {
+            return state.touch(SaveUrgency::BeforeAcknowledgment);
+        }
+
         state.has_newer_offsets = true;
         if now_ms - state.offsets_touched_ms >= OFFSET_SAVE_INTERVAL_MS {
             state.offsets_touched_ms = now_ms;
@@ -136,11 +140,21 @@ impl TrackerState {
         self.mark_loss(sink, loss);
     }
 
-    /// No sink waits for the save. Unless a crash can change the buffer, it is left to the end of the run.
+    /// Returns whether a crash can leave no other trace of a commit. A node that strands changes reports its
+    /// commits when it returns.
+    fn is_only_record(&self) -> bool {
+        self.may_leave_buffer && !self.may_strand_changes
+    }
+
+    /// Unless a crash can change the buffer, the save is left to the end of the run.
     fn note_newer_commits(&mut self) {
         if self.may_leave_buffer {
             self.has_newer_commits = true;
-            self.touch(SaveUrgency::Eventually);
+            self.touch(if self.is_only_record() {
+                SaveUrgency::BeforeAcknowledgment
+            } else {
+                SaveUrgency::Eventually
+            });
         } else {
             self.has_newer_offsets = true;
         }

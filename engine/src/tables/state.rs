@@ -74,6 +74,8 @@ pub(super) struct TrackerState {
     pub(super) revision: u64,
     pub(super) urgent_revision: u64,
     pub(super) source_revision: u64,
+    /// The latest revision with commits that only this status records.
+    pub(super) commits_revision: u64,
     pub(super) saved_revision: u64,
 }
 
@@ -173,11 +175,14 @@ impl TrackerState {
 
     pub(super) fn touch(&mut self, urgency: SaveUrgency) {
         self.revision += 1;
-        if urgency != SaveUrgency::Eventually {
-            self.urgent_revision = self.revision;
-        }
-        if urgency == SaveUrgency::BeforeAppend {
-            self.source_revision = self.revision;
+        match urgency {
+            SaveUrgency::Eventually => {}
+            SaveUrgency::BeforeAcknowledgment => self.commits_revision = self.revision,
+            SaveUrgency::Now => self.urgent_revision = self.revision,
+            SaveUrgency::BeforeAppend => {
+                self.urgent_revision = self.revision;
+                self.source_revision = self.revision;
+            }
         }
     }
 

@@ -80,7 +80,18 @@ pub(super) async fn read(
     sink: &str,
 ) -> Vec<FormerOffset> {
     let listed = timeout(STORE_TIMEOUT, list(context, workflow, sink)).await;
-    let reports = listed.ok().and_then(Result::ok).unwrap_or_default();
+    let listed = listed.map_err(|error| error.to_string());
+    let reports = listed
+        .and_then(|listed| listed.map_err(|error| error.to_string()))
+        .unwrap_or_else(|error| {
+            tracing::warn!(
+                workflow,
+                sink,
+                error,
+                "cannot read what former owners know of the sink's target; retrying in a minute"
+            );
+            Vec::new()
+        });
     reports.into_iter().map(|(_, offset)| offset).collect()
 }
 
@@ -109,8 +120,13 @@ async fn list(
         .list_by_prefix(ObjectKind::Checkpoint, &prefix, ReadConsistency::Local)
         .await?;
     let reports = objects.into_iter().filter_map(|object| {
-        let offset = serde_json::from_slice(&object.document).ok()?;
-        Some((object, offset))
+        let offset = serde_json::from_slice(&object.document).inspect_err(|error| {
+            tracing::warn!(
+                workflow, sink, report = %object.key.id, %error,
+                "cannot read a former owner's report, so a loss in the sink's target may go unnoticed"
+            );
+        });
+        Some((object, offset.ok()?))
     });
     Ok(reports.collect())
 }

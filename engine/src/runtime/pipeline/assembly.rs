@@ -186,6 +186,7 @@ fn checkpointer(
         buffer: shared.buffer.clone(),
         position_key: stores_position.then(|| keys::position(&plan.id, &plan.source.id)),
         progress: &shared.progress,
+        tables: shared.tables.clone(),
         intents,
         replica: shared.replica.clone(),
         supports_savepoints: savepoint::are_supported(plan),

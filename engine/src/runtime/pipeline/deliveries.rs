@@ -191,6 +191,7 @@ impl Pipeline {
                 steps: self.healing_steps.get(index).cloned().flatten(),
                 check_interval_ms: self.shared.limits.offset_check_ms,
                 is_orphan: self.is_draining_orphan(),
+                acknowledges_at_once: !plan.source.rereadable,
             },
             index,
             is_keyed: plan.lanes_of(&plan.sinks[index]).is_some(),

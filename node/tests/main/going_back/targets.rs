@@ -1,11 +1,11 @@
 //! A target is restored under an open connection, as behind a pooler. Its table has no key, so duplicates show.
 
-use std::{fs, process::Command, thread::sleep, time::Duration};
+use std::{fs, process::Command};
 
 use hermod_testkit::{DatabaseServer as _, MariaDbTestServer, PostgresTestServer};
 use serde_json::{Value, json};
 
-use super::{BACK_UP, RESTORE, Site, bundle, wait_for_rows};
+use super::{BACK_UP, RESTORE, Site, bundle, copy_of_orders, logical_server, wait_for_rows};
 use crate::{
     platform::{
         alert_rules::{AlertState, TARGET_ALERTS, wait_for_alerts},
@@ -274,8 +274,6 @@ fn i17_loss_of_a_ring_buffers_messages_is_noticed_after_a_crash() {
     assert_eq!(post(node.address, "in", br#"{"n":1}"#), 200);
     database.sql(BACK_UP);
     assert_eq!(post(node.address, "in", br#"{"n":2}"#), 200);
-    // Commits are saved once a second, and nothing shows when.
-    sleep(Duration::from_secs(4));
     node.kill();
     database.sql(RESTORE);
 
@@ -284,6 +282,42 @@ fn i17_loss_of_a_ring_buffers_messages_is_noticed_after_a_crash() {
     wait_for("the loss", || {
         node.stderr().contains("the target has lost messages")
     });
+}
+
+#[test]
+fn i17_loss_of_changes_that_a_ring_has_confirmed_to_the_source_is_noticed_after_a_crash() {
+    let server = logical_server();
+    let [source, target] = [server.database(), server.database()];
+    source.sql("CREATE TABLE events (n int PRIMARY KEY); INSERT INTO events VALUES (1)");
+    target.sql("CREATE TABLE events (n int PRIMARY KEY)");
+    let mut bundle = copy_of_orders(&source.url(), &target.url());
+    bundle["sources"][0]["config"]["tables"] = json!(["public.events"]);
+    let workflow = bundle["workflow"].as_object_mut().unwrap();
+    workflow.remove("keep");
+    workflow.insert("edition".into(), 2.into());
+    workflow.insert("buffer".into(), json!({"type": "ring"}));
+    let mut site = Site::start(&bundle);
+    let expect = |count: &str| {
+        wait_for_rows(count, || {
+            server.run(target.name(), "SELECT count(*) FROM events")
+        });
+    };
+    expect("1");
+    source.sql("INSERT INTO events VALUES (2)");
+    expect("2");
+
+    target.sql(BACK_UP);
+    source.sql("INSERT INTO events VALUES (3)");
+    let end = server
+        .run(source.name(), "SELECT pg_current_wal_lsn()")
+        .unwrap();
+    let is_confirmed = format!("SELECT confirmed_flush_lsn >= '{end}' FROM pg_replication_slots");
+    wait_for_rows("t", || server.run(source.name(), &is_confirmed));
+    site.platform.node.kill();
+    target.sql(RESTORE);
+
+    site.restart();
+    site.wait_for_status("/source/tables/diverged", &1.into());
 }
 
 #[test]
