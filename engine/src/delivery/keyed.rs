@@ -407,6 +407,7 @@ impl KeyedDelivery {
             until = ProgressMark::default();
         }
         self.delivery.tables.screen(&mut records).await?;
+        let disputed = Box::pin(self.issuer.edits().disputed_by_former(&records)).await;
 
         let arrived = Instant::now();
         self.window.defer_gaps(self.delivery.flow.is_paused());
@@ -415,7 +416,10 @@ impl KeyedDelivery {
         });
         for record in records {
             self.has_seen_keys |= ![KEYLESS, BARRIERS].contains(&record.key);
-            let record = self.scheduler.recall(self.issue(record, arrived));
+            let mut record = self.scheduler.recall(self.issue(record, arrived));
+            if disputed.contains(&record.ticket.id.seq) {
+                record.ticket.key = BARRIERS;
+            }
             self.scheduler.queues_mut().push(record);
         }
         self.parking.check_new_records(self.scheduler.queues_mut());

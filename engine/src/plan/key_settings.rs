@@ -13,7 +13,7 @@ use super::{LaneKey, is_empty};
 const KEY_OPTIONS: [&str; 4] = ["key", "key_field", "key_header", "key_metadata"];
 
 /// The settings of all sources.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KeySettings {
     /// It is 0 if there are none.
     pub(crate) fingerprint: u64,

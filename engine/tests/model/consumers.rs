@@ -2,6 +2,7 @@
 
 mod compaction;
 mod edits;
+mod handover;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -14,6 +14,7 @@ use hermod_engine::{
 use hermod_sdk::{Message, Position, RequestFailure::Answered, RequestUnit};
 use hermod_testkit::{is_long_run, sweep_seeds};
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
+use serde_json::json;
 use tokio::time::sleep;
 
 use super::{
@@ -31,13 +32,13 @@ use crate::{
 const KEYS: usize = 10;
 
 /// Shows the next owner the run that drains the former owner's backlog.
-struct FormerOwner {
-    run: Mutex<Workflow>,
+pub(super) struct FormerOwner {
+    pub(super) run: Mutex<Workflow>,
     keys: Mutex<Option<BacklogKeys>>,
 }
 
 impl FormerOwner {
-    fn new(run: Workflow) -> Self {
+    pub(super) fn new(run: Workflow) -> Self {
         Self {
             run: Mutex::new(run),
             keys: Mutex::default(),
@@ -88,7 +89,7 @@ fn scenario(service: &KeyedService, edition: u8) -> KeyedScenario {
     scenario
 }
 
-async fn drain_orphan(
+pub(super) async fn drain_orphan(
     engine: &Engine,
     scenario: &KeyedScenario,
     versions: &[WorkflowPlan],
@@ -284,6 +285,65 @@ fn i13_a_former_owner_that_only_waits_for_an_earlier_one_tells_its_keys_in_editi
         second.drain(Duration::from_secs(5)).await;
         assert!(second.backlog_keys().await.is_some());
     }));
+}
+
+/// Stops a first owner with the scenario's messages, and runs `script` with the next owner and its source.
+fn hand_over(
+    service: &KeyedService,
+    mut scenario: KeyedScenario,
+    edit: impl FnOnce(&mut KeyedScenario),
+    script: impl AsyncFnOnce(&MemorySource, &Workflow),
+) {
+    scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+    scenario.set_edition(3);
+    let next_dir = tempfile::tempdir().unwrap();
+    let logs = [scenario.dir.path(), next_dir.path()].map(open_log);
+    runtime().block_on(with_ticking_clock(async {
+        let engines = (logs.each_ref()).map(|log| limits::engine(log, scenario.limits));
+        let ownership = MemoryCheckpointStore::default().ownership(1, 1);
+        let first = engines[0].start_owned(scenario.plan.clone(), ownership);
+        let first = first.await.unwrap();
+        until(&first, || {
+            first.status().next == scenario.source.count() as u64
+        })
+        .await;
+        first.drain(Duration::from_secs(5)).await;
+        service.state().in_flight.clear();
+
+        edit(&mut scenario);
+        let former = Arc::new(FormerOwner::new(first));
+        *former.run.lock().unwrap() = drain_orphan(&engines[0], &scenario, &[]).await;
+        let source = MemorySource::default();
+        scenario.plan.source = pull_source(&source);
+        let mut ownership = MemoryCheckpointStore::default().ownership(2, 2);
+        ownership.replica = former;
+        let next = engines[1].start_owned(scenario.plan.clone(), ownership);
+        script(&source, &next.await.unwrap()).await;
+    }));
+}
+
+#[test]
+fn i4_a_key_header_that_a_former_owner_lacks_holds_no_other_key_until_it_changes_one() {
+    let service = KeyedService::new(RequestUnit::Message, 1000);
+    let mut scenario = KeyedScenario::new(&service, 0, 4);
+    set_key_field(&mut scenario, "team");
+    scenario.source.add([keyed(0, "A")]);
+    service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
+
+    let edit = |scenario: &mut KeyedScenario| {
+        scenario.set_option("key_settings", 1);
+        scenario.set_option("source_keys", json!({"source": {"header": "header_x"}}));
+    };
+    hand_over(&service, scenario, edit, async |source, next| {
+        let regrouped = message(3, "C").with_key("all");
+        source.add([keyed(1, "A"), keyed(2, "B"), regrouped]);
+        until(next, || !service.state().accepted.is_empty()).await;
+        sleep(Duration::from_secs(10)).await;
+        assert_eq!(service.state().accepted, [2]);
+
+        service.fail(|_| None);
+        until(next, || service.state().accepted == [2, 0, 1, 3]).await;
+    });
 }
 
 #[test]

@@ -13,7 +13,9 @@ use crate::{
     process::{NodeProcess, hermod, run, text},
 };
 
-const SECRET: &str = "the secret of the queue";
+pub(crate) use operation::call_at;
+
+pub(crate) const SECRET: &str = "the secret of the queue";
 
 pub(crate) fn workflow() -> Value {
     json!({

@@ -9,6 +9,7 @@ use crate::{
     documents::{directory_with, lines, lock_sink_file, missing},
     http::{TestHttpClient, post},
     process::{NodeProcess, wait_for},
+    queue,
 };
 
 fn document(server: &NatsTestServer) -> Value {
@@ -64,6 +65,56 @@ fn i1_acknowledged_messages_survive_loss_of_node_and_disk() {
         node.stop();
         assert_eq!(lines(&file).len(), 20 * (round + 1));
     }
+}
+
+#[test]
+fn i9_postponed_message_does_not_fill_a_remote_buffer() {
+    let server = NatsTestServer::start();
+    let mut document = document(&server);
+    document["sources"][0]["config"]["key_field"] = "key".into();
+    let config = json!({"name": "orders", "secret": queue::SECRET, "max_backlog_bytes": 2_000_000});
+    document["sinks"][0] = json!({"id": "file", "type": "queue", "config": config});
+    let directory = directory_with(&document);
+    let call = |node: &NodeProcess, action: &str, input: Value| {
+        let response = queue::call_at(node.address, "/", queue::SECRET, action, input);
+        assert_eq!(response.status, 200);
+        response.json()
+    };
+    let pass = |node: &NodeProcess, body: &Value| {
+        let body = body.to_string();
+        assert_eq!(post(node.address, "orders", body.as_bytes()).status, 200);
+        let options = json!({"WaitTimeSeconds": 20, "VisibilityTimeout": 3600});
+        call(node, "ReceiveMessage", options)["Messages"][0].take()
+    };
+
+    let arguments = [
+        "run",
+        "w.json",
+        "--log=info,hermod_engine::buffer::compaction=debug",
+    ];
+    let mut node = NodeProcess::start(directory.path(), &arguments);
+    let postponed = pass(&node, &json!({"key": "postponed"}));
+    for round in 0..3 {
+        let message = pass(
+            &node,
+            &json!({"key": "other", "text": "x".repeat(1_020_000)}),
+        );
+        let receipt = json!({"ReceiptHandle": message["ReceiptHandle"]});
+        call(&node, "DeleteMessage", receipt);
+        wait_for("a compaction", || {
+            node.stderr().matches("compacted the buffer").count() > round
+        });
+    }
+    node.kill();
+    fs::remove_dir_all(directory.path().join("data")).unwrap();
+
+    let node = NodeProcess::run(directory.path(), "w.json");
+    let release = json!({"ReceiptHandle": postponed["ReceiptHandle"], "VisibilityTimeout": 0});
+    call(&node, "ChangeMessageVisibility", release);
+    let options = json!({"WaitTimeSeconds": 20, "MaxNumberOfMessages": 10});
+    let repeated = call(&node, "ReceiveMessage", options)["Messages"].take();
+    assert_eq!(repeated.as_array().unwrap().len(), 1);
+    assert_eq!(repeated[0]["Body"], postponed["Body"]);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Lets a next owner deliver the keys that former owners no longer have (I4, I13).
 //!
 //! A former owner knows its keys once a checkpoint has parked all that is left of its backlog. A crash
-//! then repeats no message of another key.
+//! then repeats no message of another key. A queue knows them sooner.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -50,17 +50,19 @@ impl Checkpointer {
         let (_, end) = self.buffer.bounds();
         let last = self.last_checkpoint.lock().await;
 
-        let sinks: BTreeMap<String, BTreeSet<u64>> = self
-            .sinks
-            .iter()
-            .zip(last.cursors.iter().zip(&last.parked_keys))
-            .filter(|(_, (cursor, _))| **cursor >= end)
-            .filter_map(|(sink, (_, keys))| Some((sink.to_string(), keys.clone()?)))
-            .collect();
+        let mut sinks: BTreeMap<String, BTreeSet<u64>> = BTreeMap::new();
+        for (index, sink) in self.sinks.iter().enumerate() {
+            let has_parked_all = last.cursors.get(index) >= Some(&end);
+            let parked = last.parked_keys.get(index).filter(|_| has_parked_all);
+            let keys = (parked.cloned().flatten()).or_else(|| self.progress.queue_keys(index));
+            sinks.extend(keys.map(|keys| (sink.to_string(), keys)));
+        }
+
         let is_offered = (sinks.values()).any(|keys| terms.isolates_keys || !keys.is_empty());
         is_offered.then(|| BacklogKeys {
             definitions: terms.offered.clone(),
             sinks,
+            presumed: self.progress.presumptions().own.clone(),
         })
     }
 
@@ -70,6 +72,7 @@ impl Checkpointer {
             () = replica.wait_for_previous_owners(self.buffer.stream()) => {}
             () = self.follow_earlier_keys(replica), if self.handover.is_some() => {}
         }
+        self.progress.presumptions().earlier.clear();
         self.progress.set_blocked(false);
     }
 
@@ -79,6 +82,7 @@ impl Checkpointer {
             if let Some(earlier) = replica.keys_of_previous_owners(self.buffer.stream()).await
                 && let Some(terms) = &self.handover
             {
+                (self.progress.presumptions().earlier).clone_from(&earlier.presumed);
                 for (index, sink) in self.sinks.iter().enumerate() {
                     if let Some(keys) = terms.keys_to_hold(&earlier, sink) {
                         self.progress.set_earlier_keys(index, keys);

@@ -8,6 +8,7 @@
 
 mod attempts;
 mod edits;
+mod handover;
 mod journal;
 mod receipt;
 mod receiving;
@@ -23,8 +24,8 @@ use tokio::{
 };
 
 use self::{
-    attempts::AttemptTable, edits::EditComparison, journal::QueueJournal, receipt::ReceiptIssuer,
-    receiving::WaitingPoll,
+    attempts::AttemptTable, edits::EditComparison, handover::HandoverTimer, journal::QueueJournal,
+    receipt::ReceiptIssuer, receiving::WaitingPoll,
 };
 use super::{
     KeyedDelivery, feed::FeedRequests, is_stop, queues::QueueBlockage, record::KEYLESS,
@@ -60,6 +61,7 @@ pub(super) struct ConsumerQueue {
     /// Repeats take turns with first attempts, so that neither can starve the other.
     prefers_repeat: bool,
     edit: EditComparison,
+    handover: HandoverTimer,
     /// When to look for attempts whose records will never be read.
     sweep_at: Instant,
     deleted_at: Instant,
@@ -86,6 +88,7 @@ impl ConsumerQueue {
             polls: VecDeque::new(),
             prefers_repeat: true,
             edit: EditComparison::default(),
+            handover: HandoverTimer::default(),
             sweep_at: now,
             deleted_at: now,
             has_failed: false,
@@ -107,6 +110,7 @@ impl ConsumerQueue {
             let now = Instant::now();
             self.advance(now).await?;
             self.commit().await?;
+            self.publish_keys(now);
             self.publish_status();
 
             let stop_at = self.stop_at(*drain.borrow_and_update());
@@ -120,6 +124,7 @@ impl ConsumerQueue {
                 .chain(self.attempts.next_deadline())
                 .chain((!self.attempts.unread().is_empty()).then_some(self.sweep_at))
                 .chain(self.journal.retry_at())
+                .chain(self.handover.due())
                 .chain(stop_at)
                 .chain(self.keyed.next_review())
                 .min();

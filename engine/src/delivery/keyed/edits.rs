@@ -7,14 +7,15 @@ use std::{
 };
 
 use bytes::Bytes;
+use hermod_sdk::SinkRecord;
 
 use crate::{
     buffer::{BufferEntry, key_history::KeyHistory},
     delivery::{
         SinkDelivery,
-        reload::{StepOutputs, rehearse},
+        reload::{StepOutputs, read_inputs, rehearse},
     },
-    plan::{LaneKey, UnknownKey},
+    plan::{KeySettings, LaneKey, UnknownKey},
     primitives::stop::StopReason,
 };
 
@@ -97,7 +98,7 @@ impl KeyEdits {
         };
 
         for input in &mut inputs {
-            match self.key_of(edit, input) {
+            match self.key_of(self.settings_at(edit), edit, input) {
                 Ok(key) => input.message.key = key,
                 Err(cause) => drop(rehearsal.unknown.insert(input.seq, cause)),
             }
@@ -106,19 +107,58 @@ impl KeyEdits {
         Ok(rehearsal)
     }
 
-    /// Returns whether an earlier edit's settings would have given a message the key that it has.
-    pub(super) fn has_same_key(&self, earlier: u64, input: &BufferEntry) -> bool {
-        input.replay.is_some() || self.key_of(earlier, input).as_ref() == Ok(&input.message.key)
+    /// Returns the messages to which earlier settings may have given another key, unless some cannot be read.
+    pub(super) async fn rekeyed(
+        &self,
+        earlier: &KeySettings,
+        mut seqs: &[u64],
+    ) -> Option<Vec<u64>> {
+        let mut found: Vec<u64> = Vec::new();
+        while !seqs.is_empty() {
+            let inputs = read_inputs(&self.delivery.buffer, seqs).await.ok()?;
+            let last = inputs.last()?.seq;
+            seqs = &seqs[seqs.partition_point(|seq| *seq <= last)..];
+
+            for input in inputs.iter().filter(|input| input.replay.is_none()) {
+                if self.key_of(earlier, input.seq, input).as_ref() != Ok(&input.message.key) {
+                    found.push(input.seq);
+                }
+            }
+        }
+        Some(found)
     }
 
-    fn key_of(&self, edit: u64, input: &BufferEntry) -> Result<Option<Bytes>, UnknownKey> {
+    /// Returns the messages that refute what a former owner presumes of its keys. They must be barriers (I4).
+    pub(super) async fn disputed_by_former(&self, records: &[SinkRecord]) -> BTreeSet<u64> {
+        let mut disputed: BTreeSet<u64> = BTreeSet::new();
+        if self.delivery.ordering.lanes != LaneKey::Key {
+            return disputed;
+        }
+
+        let presumed = self.delivery.progress.presumptions().earlier.clone();
+        for earlier in &presumed {
+            let seqs: Vec<u64> = records.iter().map(|record| record.seq).collect();
+            disputed.extend(self.rekeyed(earlier, &seqs).await.unwrap_or(seqs));
+        }
+        disputed
+    }
+
+    pub(super) fn settings_at(&self, seq: u64) -> &KeySettings {
+        self.history.settings_at(seq)
+    }
+
+    /// Returns the key that some settings would have given a message, with the steps of an edit.
+    fn key_of(
+        &self,
+        settings: &KeySettings,
+        edit: u64,
+        input: &BufferEntry,
+    ) -> Result<Option<Bytes>, UnknownKey> {
         // A replayed message has the key that some earlier settings gave it.
         let version = self.delivery.steps.versions.for_seq(edit);
         let source = version
             .filter(|_| input.replay.is_none())
             .and_then(|version| version.graph.source_of(&input.message));
-
-        let accepted_with = self.history.settings_at(input.seq);
-        (self.history.settings_at(edit)).key_of(&input.message, source, accepted_with)
+        settings.key_of(&input.message, source, self.settings_at(input.seq))
     }
 }

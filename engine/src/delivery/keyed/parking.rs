@@ -30,6 +30,7 @@ use crate::{
         SinkDelivery,
         reload::{ParkedEvaluator, ParkedRun},
     },
+    plan::LaneKey,
     primitives::{
         gates::{FormatGates, GatedFormat},
         stop::StopReason,
@@ -53,6 +54,9 @@ const ONE_RECORD: LogReadLimit = LogReadLimit {
 
 /// The share of the quota from which a source's next batch may not fit.
 const FULL_QUOTA_SHARE: f64 = 0.9;
+
+/// I9: a next owner holds all keys if more than these are left.
+const HANDOVER_KEYS_MAX: usize = 4096;
 
 pub(super) struct KeyParking {
     delivery: Arc<SinkDelivery>,
@@ -175,6 +179,27 @@ impl KeyParking {
         }
         self.earlier_keys = keys;
         self.update_holds(queues);
+    }
+
+    /// Returns the keys that a next owner must hold for the records in the queues, if they are known.
+    pub(super) fn keys_left(&self, queues: &KeyedQueues) -> Option<BTreeSet<u64>> {
+        if self.is_searching() || !queues.are_keys_comparable() {
+            return None;
+        }
+        if self.delivery.ordering.lanes == LaneKey::Unordered {
+            return Some([BARRIERS].into());
+        }
+        if queues.keys() > HANDOVER_KEYS_MAX {
+            return None;
+        }
+
+        for edit in self.moves.presumed_edits()? {
+            let settings = self.issuer.edits().settings_at(edit);
+            self.delivery.progress.presumptions().add_own(settings);
+        }
+        let moved = (self.moves.new_keys()).chain(self.buffered_moves.holds().keys().copied());
+        let keys: BTreeSet<u64> = queues.all_keys().chain(moved).collect();
+        (keys.len() <= HANDOVER_KEYS_MAX).then_some(keys)
     }
 
     /// Sets whether to park nothing, because the new steps are being tried on those messages already.

@@ -272,6 +272,15 @@ impl KeyedQueues {
         self.queues.len()
     }
 
+    pub(super) fn all_keys(&self) -> impl Iterator<Item = u64> {
+        self.queues.keys().copied()
+    }
+
+    /// Returns the edit that has accepted the newest record, or has been compared with it.
+    pub(super) fn version(&self) -> u64 {
+        self.era.version
+    }
+
     /// Returns whether reading must pause, because the queues are full or a barrier is waiting.
     pub(super) fn is_holding(&self) -> bool {
         !self.held.is_empty()

@@ -35,7 +35,7 @@ const SPREAD: usize = 4;
 const CACHE_PATIENCE: Duration = Duration::from_secs(1);
 
 /// How long a next owner waits with all keys for a failing one that is never given up.
-const HANDOVER_PATIENCE: Duration = Duration::from_hours(1);
+pub(super) const HANDOVER_PATIENCE: Duration = Duration::from_hours(1);
 
 pub(super) struct SchedulerOptions {
     pub(super) plan: DeliveryPlan,

@@ -184,6 +184,16 @@ async fn copy_backlog(
         .await?;
     }
 
+    // I4: without its journal, a queue would repeat a deleted message whose successors are compacted away.
+    let journals = keys::queue_journals(&backlog.stream);
+    for stream in copy.streams() {
+        if stream.name.starts_with(&journals) {
+            let renamed = keys::accompanying(&stream.name, &backlog.stream, &name);
+            let seqs = stored_range(copy, &stream.name);
+            copy_stream(copy, &stream.name, seqs, target, &renamed).await?;
+        }
+    }
+
     // The backlog exists only once it has its registers.
     let registers = target.write(|batch| copy_registers(copy, backlog, &scope, &name, batch));
     Ok(registers.await?)
@@ -238,6 +248,7 @@ fn copy_registers(
     .into_iter()
     .filter_map(|key| Some((key(original), copy.register(&key(original))?)))
     .chain(copy.registers(&keys::oldest_parked(original, "")))
+    .chain(copy.registers(&keys::receipts(original, "")))
     .chain(copy.registers(&keys::former_steps(original)))
     .chain(copy.registers(&keys::graphs(original)));
     for (name, value) in unchanged {

@@ -15,10 +15,11 @@ impl Pipeline {
     /// Returns whether the buffer takes blocks from the source.
     ///
     /// A ring is sized in messages, nodes of any version may open a remote buffer, and a trace
-    /// starts with each message.
+    /// starts with each message. A queue keeps single rows, which would outgrow their block.
     pub(super) fn stores_blocks(&self) -> bool {
         matches!(&self.shared.buffer, WorkflowBuffer::File(file) if file.fits_blocks())
             && self.shared.plan.buffer_sink().is_none()
+            && (self.shared.plan.sinks.iter()).all(|sink| sink.factory.queue().is_none())
             && !self.options.metrics.spans().is_enabled()
     }
 

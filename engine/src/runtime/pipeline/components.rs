@@ -100,7 +100,7 @@ impl Pipeline {
         let queues = || sinks.iter().filter_map(|sink| sink.factory.queue());
         let is_needed = queues().next().is_some() || buffer.kept().moves() > 0;
 
-        (is_needed && !shared.plan.options.buffer_location.is_remote()).then(|| BufferCompactor {
+        is_needed.then(|| BufferCompactor {
             buffer: buffer.clone(),
             scope: shared.scope.clone(),
             sinks: sinks.iter().map(|sink| sink.id.clone()).collect(),

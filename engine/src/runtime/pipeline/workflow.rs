@@ -172,10 +172,12 @@ impl Workflow {
         let (_, earlier_next) = buffer.bounds();
         let marks: Vec<(u64, u64)> = (0..plan.sinks.len())
             .map(|index| {
-                (
-                    progress.mark_of(index).next,
-                    progress.backlog(index, earlier_next),
-                )
+                let cursor = progress.mark_of(index).next;
+                let mut backlog = progress.backlog(index, earlier_next);
+                if plan.sinks[index].factory.queue().is_some() {
+                    backlog = backlog.min(progress.unsettled(index, earlier_next));
+                }
+                (cursor, backlog)
             })
             .collect();
         let dead_letters = dead_letters.as_ref().map(DeadLetterQueue::count);

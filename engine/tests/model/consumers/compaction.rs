@@ -2,11 +2,12 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use async_trait::async_trait;
 use hermod_engine::{
-    AcknowledgmentLevel, BrowseFilter, BufferPlan, Workflow, browse,
+    AcknowledgmentLevel, BrowseFilter, BufferPlan, MigrationError, Workflow, browse,
     internal::{
-        EngineLimits, GatedFormat, QueueRequest, QueueResponse, ReceiptUpdate, ReceiveOptions,
-        ReceivedMessage,
+        EngineLimits, GatedFormat, OtherOwners, QueueRequest, QueueResponse, ReceiptUpdate,
+        ReceiveOptions, ReceivedMessage, RecordDigest, SurvivingLog, salvage,
     },
 };
 use hermod_sdk::{Column, ColumnKind, Message, RequestUnit, RowMetadata, RowSchema};
@@ -24,8 +25,9 @@ use crate::{
     kit::{MemorySink, edge, node, open_log, sink_plan},
     model::{
         edits::{SPLIT, set_steps, stop},
-        limits::shrink,
+        limits::{self, shrink},
         per_key::{KeyedScenario, until},
+        run::{runtime, with_ticking_clock},
         service::KeyedService,
     },
 };
@@ -113,6 +115,7 @@ fn i15_deleted_messages_leave_the_buffer_without_a_quota_once_all_nodes_can_foll
         delete_large(&scenario, workflow, 1).await;
         sleep(COMPACTION).await;
         assert_eq!(workflow.status().sinks[0].next, 0);
+        assert_eq!(workflow.status().buffered, 3);
     });
     assert_eq!(stored(&scenario), [0, 3]);
 }
@@ -250,31 +253,80 @@ async fn receive_other(workflow: &Workflow, wait: Duration) -> Vec<ReceivedMessa
     }
 }
 
-#[test]
-fn i3_two_queues_keep_what_either_has_postponed() {
-    let mut scenario = scenario(6, 6, |_| ());
+fn two_queues(keys: usize) -> KeyedScenario {
+    let mut scenario = scenario(keys, 6, |_| ());
     scenario.limits.parked_keys = 0;
-    let mut service = KeyedService::new(RequestUnit::Message, 6);
+    let mut service = KeyedService::new(RequestUnit::Message, keys);
     service.queue = scenario.plan.sinks[0].factory.queue();
-    service.queue.as_mut().unwrap().name = "other".to_owned();
+    "other".clone_into(&mut service.queue.as_mut().unwrap().name);
     let mut other = sink_plan("other", &MemorySink::new());
     other.factory = Arc::new(service);
     scenario.plan.sinks.push(other);
-    let lanes = json!({"lanes": 4, "shard_key": "key"});
-    (scenario.plan.graph.nodes).push(node("to-other", "sink", "other", lanes));
-    scenario
-        .plan
-        .graph
-        .edges
-        .push(edge("source", "to-other", ""));
 
-    let change = |message: &ReceivedMessage, visibility| {
-        let receipt = message.receipt.clone();
-        QueueRequest::Update(vec![ReceiptUpdate {
-            receipt,
-            visibility,
-        }])
-    };
+    let lanes = json!({"lanes": 4, "shard_key": "key"});
+    let graph = &mut scenario.plan.graph;
+    graph.nodes.push(node("to-other", "sink", "other", lanes));
+    graph.edges.push(edge("source", "to-other", ""));
+    scenario
+}
+
+fn change(message: &ReceivedMessage, visibility: Option<Duration>) -> QueueRequest {
+    let receipt = message.receipt.clone();
+    QueueRequest::Update(vec![ReceiptUpdate {
+        receipt,
+        visibility,
+    }])
+}
+
+struct NoSurvivor;
+
+#[async_trait]
+impl SurvivingLog for NoSurvivor {
+    async fn digest(&self, _: &str, _: u64) -> Result<Option<RecordDigest>, MigrationError> {
+        Ok(None)
+    }
+}
+
+#[test]
+fn i4_a_salvage_has_the_kept_messages_and_what_each_queue_has_deleted() {
+    let mut scenario = two_queues(6);
+    scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+    scenario.run(async |workflow| {
+        let first = receive_exactly(workflow, 6).await;
+        update_all(workflow, first.iter().filter(|it| it.seq != 0), None).await;
+        let mut second = Vec::new();
+        for _ in 0..6 {
+            second.extend(receive_other(workflow, PATIENCE).await);
+        }
+        for message in second.iter().filter(|it| it.seq != 3) {
+            call_other(workflow, change(message, None)).await;
+        }
+        sleep(COMPACTION).await;
+
+        let postponed = first.iter().filter(|it| it.seq == 0);
+        update_all(workflow, postponed, Some(Duration::ZERO)).await;
+    });
+    assert_eq!(stored(&scenario), [0, 2]);
+
+    let own_dir = tempfile::tempdir().unwrap();
+    let [copy, own] = [scenario.dir.path(), own_dir.path()].map(open_log);
+    runtime().block_on(with_ticking_clock(async {
+        let engine = limits::engine(&own, scenario.limits);
+        let report = salvage(&engine, &copy, &NoSurvivor).await.unwrap();
+        assert_eq!(report.messages, 2);
+
+        let scope = engine.backlogs().remove(0).scope;
+        let drain = engine.drain_beside(OtherOwners::default(), scenario.plan.clone(), &scope, 9);
+        let drain = drain.await.unwrap();
+        assert_eq!(seqs(&receive_exactly(&drain, 1).await), [0]);
+        let repeated = receive(&drain, 9, HIDDEN, 100 * SECOND).await;
+        assert_eq!(seqs(&repeated), [0; 0]);
+    }));
+}
+
+#[test]
+fn i3_two_queues_keep_what_either_has_postponed() {
+    let scenario = two_queues(6);
     let mut first = Vec::new();
     let mut second = Vec::new();
     scenario.run(async |workflow| {

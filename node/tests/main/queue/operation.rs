@@ -32,7 +32,7 @@ fn status(platform: &TestPlatform) -> Value {
     (platform.call("GET", "/api/workflows/orders/status", &Value::Null)).json()
 }
 
-fn call_at(
+pub(crate) fn call_at(
     address: SocketAddr,
     path: &str,
     secret: &str,

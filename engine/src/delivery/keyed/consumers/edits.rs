@@ -43,6 +43,8 @@ pub(super) struct EditComparison {
     barriers: Vec<u64>,
     /// How often the size of a chunk is halved, because the steps are slow.
     halvings: u32,
+    /// Whether the versions after the last message are compared too, for a next owner.
+    includes_later: bool,
     /// Has at most one task, which returns nothing if it times out.
     rehearsal: JoinSet<Result<Option<RehearsedChunk>, StopReason>>,
 }
@@ -59,14 +61,22 @@ impl EditComparison {
         !self.rehearsal.is_empty()
     }
 
+    /// Goes on to the versions that a next owner may run. Returns whether all have been compared.
+    pub(super) fn include_later_versions(&mut self, keyed: &KeyedDelivery) -> bool {
+        self.includes_later = true;
+        next_version(keyed).is_none()
+    }
+
     /// Starts to compare some more messages, or ends the wait if none is left.
     pub(super) async fn advance(&mut self, keyed: &mut KeyedDelivery) -> Result<(), StopReason> {
         loop {
-            let waiting = keyed.scheduler.queues().waiting_version();
+            let later = || next_version(keyed).filter(|_| self.includes_later);
+            let waiting = keyed.scheduler.queues().waiting_version().or_else(later);
             if waiting != self.version {
                 *self = Self {
                     version: waiting,
                     remaining: waiting.and_then(|from| earlier_messages(keyed, from)),
+                    includes_later: self.includes_later,
                     ..Self::default()
                 };
             }
@@ -180,6 +190,11 @@ impl EditComparison {
         });
         Ok(())
     }
+}
+
+fn next_version(keyed: &KeyedDelivery) -> Option<u64> {
+    let compared = keyed.scheduler.queues().version();
+    keyed.issuer.edits().since(compared).nth(1)
 }
 
 /// Returns the unsettled messages before a version, or `None` if they cannot be compared.

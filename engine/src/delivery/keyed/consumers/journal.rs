@@ -148,6 +148,11 @@ impl QueueJournal {
         self.needs_checkpoint = true;
     }
 
+    /// Returns whether the journal has all changes that it has taken.
+    pub(super) fn has_stored_all(&self) -> bool {
+        !self.uses_register() && self.commits.is_empty() && self.unwritten.is_empty()
+    }
+
     pub(super) fn is_refused(&self) -> bool {
         self.refusals > 0
     }

@@ -18,7 +18,7 @@ use crate::{
     delivery::{
         SinkDelivery,
         keyed::{edits::KeyEdits, record::BARRIERS},
-        reload::{ParkedEvaluator, read_inputs, rehearse_buffered},
+        reload::{ParkedEvaluator, rehearse_buffered},
     },
     plan::{LaneKey, UnknownKey},
     primitives::stop::StopReason,
@@ -80,7 +80,7 @@ impl KeyMoves {
                 Doubt::Header { accepted_by, edit } => {
                     let mut seqs: Vec<u64> = records.iter().map(|(seq, _)| *seq).collect();
                     seqs.retain(|seq| edits.of(*seq) == edit);
-                    rekeyed(delivery, edits, accepted_by, &seqs).await
+                    edits.rekeyed(edits.settings_at(accepted_by), &seqs).await
                 }
             };
 
@@ -91,6 +91,15 @@ impl KeyMoves {
             disputed.extend(found);
         }
         disputed
+    }
+
+    /// Returns the edits whose messages are presumed to keep their keys, unless there are other doubts.
+    pub(super) fn presumed_edits(&self) -> Option<Vec<u64>> {
+        let edits = self.opaque.keys().map(|doubt| match doubt {
+            Doubt::NoInput(_) => None,
+            Doubt::Header { accepted_by, .. } => Some(*accepted_by),
+        });
+        edits.collect()
     }
 
     pub(super) fn new_keys(&self) -> impl Iterator<Item = u64> {
@@ -260,25 +269,6 @@ async fn taken_from(
         })
     });
     Some(outputs.into_keys().collect())
-}
-
-/// Returns the messages to which an earlier edit's settings may have given another key, unless some cannot be read.
-async fn rekeyed(
-    delivery: &SinkDelivery,
-    edits: &KeyEdits,
-    earlier: u64,
-    mut seqs: &[u64],
-) -> Option<Vec<u64>> {
-    let mut found: Vec<u64> = Vec::new();
-    while !seqs.is_empty() {
-        let inputs = read_inputs(&delivery.buffer, seqs).await.ok()?;
-        let last = inputs.last()?.seq;
-        seqs = &seqs[seqs.partition_point(|seq| *seq <= last)..];
-
-        let changed = (inputs.iter()).filter(|input| !edits.has_same_key(earlier, input));
-        found.extend(changed.map(|input| input.seq));
-    }
-    Some(found)
 }
 
 fn merge_last(last_seqs: &mut HashMap<u64, u64>, others: HashMap<u64, u64>) {

@@ -63,6 +63,12 @@ impl Pressure {
 
     /// Returns the keys to park, beginning with the longest queue.
     pub(super) fn choose(&self, loads: impl FnOnce() -> Vec<KeyLoad>) -> Vec<u64> {
+        // Trying each key would take long, and a next owner is waiting with all of its own.
+        if self.is_handing_over && self.is_down && self.last_failure == Some(FailureClass::Refused)
+        {
+            return loads().into_iter().map(|load| load.key).collect();
+        }
+
         // The queues may hold nothing but a run of keys that the service refuses.
         let must_read_on = self.is_down
             && self.last_failure == Some(FailureClass::Refused)
@@ -106,6 +112,25 @@ impl Pressure {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn i13_a_handover_does_not_wait_until_a_run_of_refused_keys_has_been_tried() {
+        let untried = KeyLoad {
+            key: 5,
+            share: 0.01,
+            waited: Duration::ZERO,
+            stuck_for: None,
+        };
+        for (is_handing_over, keys) in [(true, vec![5]), (false, vec![])] {
+            let pressure = Pressure {
+                is_handing_over,
+                is_down: true,
+                last_failure: Some(FailureClass::Refused),
+                ..Pressure::default()
+            };
+            assert_eq!(pressure.choose(|| vec![untried]), keys);
+        }
+    }
 
     #[test]
     fn i13_a_key_is_parked_only_if_that_frees_something() {

@@ -38,9 +38,6 @@ const REVIEW_PAUSE_FACTOR: u32 = 10;
 /// How many bytes of parked records are in memory before they are written.
 const WRITE_BYTES: usize = 4 << 20;
 
-/// I9: a next owner holds all keys if more than these are left.
-const HANDOVER_KEYS_MAX: usize = 4096;
-
 /// Where a sink's records are.
 pub(in crate::delivery::keyed) struct ParkingSubjects<'a> {
     pub(in crate::delivery::keyed) scheduler: &'a mut KeyScheduler,
@@ -113,7 +110,8 @@ impl KeyParking {
             Box::pin(self.park(keys, &mut subjects)).await?;
         }
         if subjects.is_handing_over {
-            self.publish_keys(subjects.scheduler.queues());
+            let keys = self.keys_left(subjects.scheduler.queues());
+            (self.delivery.progress).set_parked_keys(self.delivery.index, keys);
         }
 
         self.urgent_review_at = if is_postponed {
@@ -191,22 +189,6 @@ impl KeyParking {
                 "parking the messages of failing or slow keys, so that other keys can continue"
             );
         }
-    }
-
-    /// Says which keys a next owner must hold for the parked records.
-    fn publish_keys(&self, queues: &KeyedQueues) {
-        let parked = self
-            .lot
-            .iter()
-            .flat_map(ParkingLot::definitions)
-            .map(|(key, _)| key);
-        let keys: BTreeSet<u64> = parked.chain(self.moves.new_keys()).collect();
-        let is_known = keys.len() <= HANDOVER_KEYS_MAX
-            && self.are_moves_known()
-            && queues.are_keys_comparable();
-        self.delivery
-            .progress
-            .set_parked_keys(self.delivery.index, is_known.then_some(keys));
     }
 
     /// Parks all records that these keys have in memory, as far as the log takes them.

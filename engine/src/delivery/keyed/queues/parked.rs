@@ -5,7 +5,7 @@ use std::mem;
 
 use tokio::time::Instant;
 
-use super::{KeyEra, KeyedQueues, QueuedRecord, RecordTicket};
+use super::{BARRIERS, KeyEra, KeyedQueues, QueuedRecord, RecordTicket};
 use crate::delivery::keyed::parking::KeyLoad;
 
 impl KeyedQueues {
@@ -49,9 +49,9 @@ impl KeyedQueues {
         self.is_fenced
     }
 
-    /// Returns whether new records can be told from the parked ones by their keys.
+    /// Returns whether new records can be told from all that are here by their keys.
     pub(in crate::delivery::keyed) fn are_keys_comparable(&self) -> bool {
-        !self.is_fenced && !self.era.lacks_key
+        !self.is_fenced && !self.era.lacks_key && !self.is_holding() && !self.has_key(BARRIERS)
     }
 
     /// Marks a key as parked, and removes its records that are neither on disk nor in a request.
