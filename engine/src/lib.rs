@@ -133,7 +133,7 @@ pub mod internal {
     pub use crate::runtime::engine::repeat::{EarlierRuns, RepeatScope, start_over};
     pub use crate::runtime::engine::salvage::{RecordDigest, SurvivingLog, salvage};
     pub use crate::runtime::engine::take_automatic_replays;
-    pub use crate::runtime::engine::unreplicated::unreplicated_data;
+    pub use crate::runtime::engine::unreplicated::{being_drained, unreplicated_data};
     pub use crate::runtime::engine::{allow_formats, engine_with_limits, linger_after_failures};
     pub use crate::runtime::outcomes::{run_outcomes, set_run_version, stored_outcomes};
     pub use crate::runtime::pipeline::{

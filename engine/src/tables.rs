@@ -248,6 +248,11 @@ impl TableTracker {
         self.state.lock().mark_repaired(table)
     }
 
+    /// Returns whether the source has tables.
+    pub(crate) fn is_listed(&self) -> bool {
+        self.state.lock().is_listed
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.state.lock().tables.is_empty()
     }

@@ -42,6 +42,9 @@ const COALESCE_INTERVAL: Duration = Duration::from_millis(25);
 /// Interval between checks for retained messages that have expired.
 const RETENTION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
+/// How long a ring's position waits for the commits that it covers to be saved. It is left out after that.
+const COMMITS_TIMEOUT: Duration = Duration::from_secs(4);
+
 /// Persists sink cursors and the source position as delivery progresses.
 pub(crate) struct Checkpointer {
     log: Option<DataLog>,
@@ -211,7 +214,13 @@ impl Checkpointer {
         // The low mark comes first, so that the source is never acknowledged past a stored cursor.
         let low_mark = self.progress.low();
         if self.position_key.is_some() && low_mark.position != last_checkpoint.position {
-            self.tables.save_commits().await?;
+            // A ring has nothing else to store, and a stop must not wait for a store that is away.
+            let save = self.tables.save_commits_for_position();
+            let Ok(saved) = tokio::time::timeout(COMMITS_TIMEOUT, save).await else {
+                self.progress.notify_moved();
+                return Ok(());
+            };
+            saved?;
         }
         let snapshot = self.changes_since(&last_checkpoint);
         let lowest_cursor = snapshot.cursors.iter().copied().min().unwrap_or(0);
@@ -368,7 +377,7 @@ impl Checkpointer {
         let (Some(replica), Some(point)) = (&self.replica, point) else {
             return Ok(());
         };
-        self.tables.save_commits().await?;
+        self.tables.save_commits_for_position().await?;
 
         // Source partitions that have produced nothing in this run keep their starting position.
         let mut merged = self.start_position.clone();

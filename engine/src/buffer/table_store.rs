@@ -24,9 +24,13 @@ const PART_BYTES: usize = 60 << 10;
 /// Delay between attempts while the disk is full.
 const FULL_DISK_DELAY: Duration = Duration::from_secs(1);
 
-/// The status of many tables is large, so a save for commits alone is followed by a pause this many times as long.
-const COMMITS_PAUSE_FACTOR: u32 = 20;
-const COMMITS_PAUSE_MAX: Duration = Duration::from_secs(2);
+/// A save for commits alone follows the previous one after a pause for each of these parts of the status.
+const PACED_BYTES: usize = 32 << 10;
+const PAUSE_PER_PART: Duration = Duration::from_millis(100);
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// A source of tables needs no prompt acknowledgment, so its position waits this long between such saves.
+const POSITION_PAUSE: Duration = Duration::from_millis(250);
 
 /// Where the status is stored.
 pub(crate) enum TableStorage {
@@ -42,7 +46,8 @@ pub(crate) struct TableStore {
     storage: TableStorage,
     /// Keeps an older revision from overwriting a newer one.
     save_lock: tokio::sync::Mutex<()>,
-    commits_due: Mutex<Instant>,
+    /// When the latest save ended, and how many bytes it had.
+    last_save: Mutex<(Instant, usize)>,
 }
 
 impl TableStore {
@@ -58,26 +63,33 @@ impl TableStore {
             workflow: workflow.clone(),
             storage,
             save_lock: tokio::sync::Mutex::default(),
-            commits_due: Mutex::new(Instant::now()),
+            last_save: Mutex::new((Instant::now(), 0)),
         }
     }
 
     /// Returns once a next run would notice that a target has lost what it has committed so far (I17).
     pub(crate) async fn save_commits(&self) -> Result<(), StopReason> {
+        self.save_commits_after(Duration::ZERO).await
+    }
+
+    /// The same before a source's position is stored.
+    pub(crate) async fn save_commits_for_position(&self) -> Result<(), StopReason> {
+        let pause = self.tracker.is_listed().then_some(POSITION_PAUSE);
+        self.save_commits_after(pause.unwrap_or_default()).await
+    }
+
+    async fn save_commits_after(&self, pause_min: Duration) -> Result<(), StopReason> {
         if !self.tracker.has_unsaved(SaveUrgency::BeforeAcknowledgment) {
             return Ok(());
         }
-        if self.tracker.is_empty() {
-            return self.save(SaveUrgency::BeforeAcknowledgment).await;
-        }
 
-        let due = *self.commits_due.lock();
-        sleep_until(due).await;
-        let started = Instant::now();
-        self.save(SaveUrgency::BeforeAcknowledgment).await?;
-        let pause = (started.elapsed() * COMMITS_PAUSE_FACTOR).min(COMMITS_PAUSE_MAX);
-        *self.commits_due.lock() = Instant::now() + pause;
-        Ok(())
+        let (saved_at, bytes) = *self.last_save.lock();
+        let pause = PAUSE_PER_PART * (bytes / PACED_BYTES) as u32;
+        let due = saved_at + pause.clamp(pause_min, PAUSE_MAX);
+        if due > Instant::now() {
+            sleep_until(due).await;
+        }
+        self.save(SaveUrgency::BeforeAcknowledgment).await
     }
 
     /// Returns once all changes of at least this urgency are durable.
@@ -99,6 +111,7 @@ impl TableStore {
             TableStorage::Nowhere => {}
         }
         self.tracker.mark_saved(revision);
+        *self.last_save.lock() = (Instant::now(), status.len());
         Ok(())
     }
 

@@ -24,10 +24,6 @@ impl TableTracker {
         };
         let stream = stream.to_owned();
         *offset = Some(ConfirmedOffset { stream, seq });
-        if state.is_only_record() {
-            return state.touch(SaveUrgency::BeforeAcknowledgment);
-        }
-
         state.has_newer_offsets = true;
         if now_ms - state.offsets_touched_ms >= OFFSET_SAVE_INTERVAL_MS {
             state.offsets_touched_ms = now_ms;
@@ -36,7 +32,7 @@ impl TableTracker {
         }
     }
 
-    /// The same for a workflow without tables, given the number after the offset of its current buffer.
+    /// The same for the sums of all offsets, given the number after the offset of its current buffer.
     pub(crate) fn record_own_commits(&self, sink: &str, own: u64) {
         let mut state = self.state.lock();
         let losses = state.losses.get_mut(sink);
@@ -61,7 +57,7 @@ impl TableTracker {
         has_gone_back: bool,
     ) -> bool {
         let mut state = self.state.lock();
-        if state.is_listed {
+        if state.is_listed && !state.is_only_record() {
             // Its tables are checked by `check_committed`, and doubted if a buffer is left behind.
             if let Some(losses) = state.losses.get_mut(sink) {
                 losses.commits = None;
@@ -129,6 +125,9 @@ impl TableTracker {
             .is_some()
         {
             state.mark_unknown_loss(sink);
+            if let Some(losses) = state.losses.get_mut(sink) {
+                losses.commits = None;
+            }
         }
     }
 }

@@ -48,7 +48,7 @@ fn start(workflow: &Value) -> (TempDir, NodeProcess) {
     (directory, node)
 }
 
-fn output_of(command: &mut Command) -> String {
+pub(crate) fn output_of(command: &mut Command) -> String {
     let output = command
         .env("AWS_EC2_METADATA_DISABLED", "true")
         .output()

@@ -1,8 +1,8 @@
 //! Remote buffers: acknowledged messages survive the loss of the node and its disk.
 
-use std::{collections::BTreeSet, fs, path::Path};
+use std::{collections::BTreeSet, fs, path::Path, process::Command};
 
-use hermod_testkit::NatsTestServer;
+use hermod_testkit::{NatsTestServer, is_long_run};
 use serde_json::{Value, json};
 
 use crate::{
@@ -68,7 +68,7 @@ fn i1_acknowledged_messages_survive_loss_of_node_and_disk() {
 }
 
 #[test]
-fn i9_postponed_message_does_not_fill_a_remote_buffer() {
+fn i9_postponed_message_survives_the_compaction_of_a_remote_buffer() {
     let server = NatsTestServer::start();
     let mut document = document(&server);
     document["sources"][0]["config"]["key_field"] = "key".into();
@@ -94,7 +94,8 @@ fn i9_postponed_message_does_not_fill_a_remote_buffer() {
     ];
     let mut node = NodeProcess::start(directory.path(), &arguments);
     let postponed = pass(&node, &json!({"key": "postponed"}));
-    for round in 0..3 {
+    // The long form fills several segments.
+    for round in 0..if is_long_run() { 80 } else { 3 } {
         let message = pass(
             &node,
             &json!({"key": "other", "text": "x".repeat(1_020_000)}),
@@ -105,6 +106,10 @@ fn i9_postponed_message_does_not_fill_a_remote_buffer() {
             node.stderr().matches("compacted the buffer").count() > round
         });
     }
+    wait_for("the stream to be trimmed", || {
+        let usage = queue::output_of(Command::new("du").arg("-sm").arg(server.folder()));
+        usage.split('\t').next().unwrap().parse::<u64>().unwrap() < 60
+    });
     node.kill();
     fs::remove_dir_all(directory.path().join("data")).unwrap();
 

@@ -3,13 +3,9 @@
 //! A running node is asked, so that the answer includes everything that it has acknowledged. For any
 //! other, its last report in the store stands in.
 
-use std::{
-    collections::{BTreeSet, HashMap},
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::join_all;
-use hermod_engine::BufferBacklog;
 use hermod_model::{document::WorkflowRef, operations::UnreplicatedData};
 use hermod_storage::{ObjectKey, ObjectKind, StoreError, StoreObject, registry::RegistryEntity};
 use tokio::time::timeout;
@@ -34,19 +30,9 @@ pub(crate) async fn local(context: &PlatformContext) -> Vec<UnreplicatedData> {
         return Vec::new();
     }
 
-    let mut delivered: HashMap<String, u64> = HashMap::new();
-    for backlog in context.engine.backlogs() {
-        if let Some(undelivered) = being_drained(context, &backlog) {
-            let passed = backlog.messages().saturating_sub(undelivered);
-            *delivered.entry(backlog.workflow).or_default() += passed;
-        }
-    }
-
     let mut entries = Vec::new();
     for mut data in hermod_engine::internal::unreplicated_data(&context.engine) {
         data.node.clone_from(&context.name);
-        let passed = delivered.get(&data.workflow).copied().unwrap_or(0);
-        data.backlog = data.backlog.saturating_sub(passed);
         if let Ok(Some(object)) = stored_workflow(context, &data.workflow).await
             && let Ok(workflow) = RegistryEntity::read(&object)
         {
@@ -69,13 +55,6 @@ pub(crate) async fn local(context: &PlatformContext) -> Vec<UnreplicatedData> {
         }
     }
     entries
-}
-
-/// Returns how many messages of an orphaned backlog are undelivered, if it is being drained. The log alone
-/// cannot tell them from those that have passed a failing key.
-pub(crate) fn being_drained(context: &PlatformContext, backlog: &BufferBacklog) -> Option<u64> {
-    let drain = context.engine.workflow(&backlog.scope);
-    Some(drain.filter(|_| backlog.is_orphaned())?.status().buffered)
 }
 
 /// Returns what only one node has, for all nodes.

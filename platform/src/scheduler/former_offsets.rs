@@ -106,7 +106,13 @@ pub(super) async fn forget(context: &PlatformContext, offset: &FormerOffset) {
         let transaction = StoreTransaction::new().delete(object.key, unchanged);
         context.registry().commit(transaction).await.map(drop)
     };
-    drop(timeout(STORE_TIMEOUT, removal).await);
+    if !matches!(timeout(STORE_TIMEOUT, removal).await, Ok(Ok(()))) {
+        tracing::warn!(
+            workflow = offset.workflow,
+            sink = offset.sink,
+            "cannot remove a former owner's report, so its loss may be marked again"
+        );
+    }
 }
 
 async fn list(

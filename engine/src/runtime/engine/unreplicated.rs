@@ -20,7 +20,8 @@ pub fn unreplicated_data(engine: &Engine) -> Vec<UnreplicatedData> {
 
     let mut tally = Tally::default();
     for backlog in orphaned::backlogs(log) {
-        tally.add_buffer(log, &backlog);
+        let undelivered = being_drained(engine, &backlog).unwrap_or_else(|| backlog.messages());
+        tally.add_buffer(log, &backlog, undelivered);
     }
     for stream in log.streams() {
         tally.add_stream(&stream);
@@ -32,6 +33,13 @@ pub fn unreplicated_data(engine: &Engine) -> Vec<UnreplicatedData> {
 
     let entries = tally.0.into_values();
     entries.filter(|data| !data.is_empty()).collect()
+}
+
+/// Returns how many messages of an orphaned backlog are undelivered, if it is being drained. The log alone
+/// cannot tell them from those that have passed a failing key.
+pub fn being_drained(engine: &Engine, backlog: &BufferBacklog) -> Option<u64> {
+    let drain = engine.workflow(&backlog.scope);
+    Some(drain.filter(|_| backlog.is_orphaned())?.status().buffered)
 }
 
 /// The counts so far, by workflow.
@@ -47,11 +55,11 @@ impl Tally {
         data
     }
 
-    fn add_buffer(&mut self, log: &Log, backlog: &BufferBacklog) {
+    fn add_buffer(&mut self, log: &Log, backlog: &BufferBacklog, undelivered: u64) {
         let scope = &backlog.scope;
         let data = self.of(scope);
         if !orphaned::is_still_at_source(log, backlog) {
-            data.backlog += backlog.messages();
+            data.backlog += undelivered;
         }
 
         if log.register(&keys::retention(scope)).is_some()

@@ -100,7 +100,8 @@ impl ReplayWatch<'_> {
             .contains(&status.state);
 
             if let Some(next) = status.next.filter(|_| !has_ended) {
-                let processed = next.saturating_sub(status.buffered.unwrap_or(0));
+                let behind = status.sinks.iter().filter(|sink| sink.backlog > 0);
+                let processed = behind.map(|sink| sink.next).min().unwrap_or(next);
                 if processed >= *first_end.get_or_insert(next) {
                     return Ok(ReplayProgress::Processed);
                 }

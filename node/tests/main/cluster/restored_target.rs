@@ -17,7 +17,10 @@ const STATUS: &str = "/api/workflows/orders/status";
 /// A little more than the time between two checks of the offsets.
 const CHECK_INTERVAL: Duration = Duration::from_secs(62);
 
-fn with_cluster(test: impl FnOnce(&mut NodeProcessCluster, &dyn Fn(&str), &dyn Fn(&str))) {
+fn with_cluster(
+    acknowledge: &str,
+    test: impl FnOnce(&mut NodeProcessCluster, &dyn Fn(&str), &dyn Fn(&str)),
+) {
     let server = PostgresTestServer::shared();
     let database = server.database();
     let sql = |sql: &str| drop(server.run(database.name(), sql).unwrap());
@@ -32,6 +35,7 @@ fn with_cluster(test: impl FnOnce(&mut NodeProcessCluster, &dyn Fn(&str), &dyn F
     let mut cluster = NodeProcessCluster::start();
     let mut bundle = webhook_to_file();
     bundle["workflow"]["buffer"] = json!({"type": "file"});
+    bundle["workflow"]["acknowledge"] = acknowledge.into();
     let config = json!({"connection_string": database.url(), "table": "events", "mapping": "auto"});
     bundle["sinks"][0] = json!({"id": "file", "type": "postgres", "config": config});
     cluster.post("/api/workflows/import", &bundle);
@@ -50,7 +54,7 @@ fn loss_on(cluster: &NodeProcessCluster, node: usize) -> serde_json::Value {
 
 #[test]
 fn i17_next_owner_marks_the_loss_of_a_former_owners_messages() {
-    with_cluster(|cluster, sql, expect| {
+    with_cluster("durable", |cluster, sql, expect| {
         let second = drain(cluster, cluster.wait_for_owner());
         send(cluster, r#"{"n":2}"#);
         expect("1 2");
@@ -66,8 +70,22 @@ fn i17_next_owner_marks_the_loss_of_a_former_owners_messages() {
 }
 
 #[test]
+fn i17_loss_of_the_last_commit_of_a_node_that_never_returns_is_marked() {
+    with_cluster("delivered", |cluster, sql, _| {
+        let first = cluster.wait_for_owner();
+        sql(BACK_UP);
+        send(cluster, r#"{"n":2}"#);
+        cluster.nodes[first].take().unwrap().kill();
+        sql(RESTORE);
+
+        let second = cluster.wait_for_owner();
+        wait_for("the mark", || loss_on(cluster, second) == "marked");
+    });
+}
+
+#[test]
 fn i17_former_owner_reports_a_loss_that_its_backlog_would_hide() {
-    with_cluster(|cluster, sql, expect| {
+    with_cluster("durable", |cluster, sql, expect| {
         let first = cluster.wait_for_owner();
         sql(BACK_UP);
         send(cluster, r#"{"n":2}"#);
@@ -127,7 +145,7 @@ fn i17_loss_of_a_nodes_own_sqlite_file_is_marked_when_the_workflow_returns() {
 #[test]
 #[ignore = "long: the offsets are checked once a minute"]
 fn i17_loss_of_a_backlog_that_was_delivered_late_is_marked() {
-    with_cluster(|cluster, sql, expect| {
+    with_cluster("durable", |cluster, sql, expect| {
         let first = cluster.wait_for_owner();
         cluster.post("/api/workflows/orders/sinks/file/pause", &json!({}));
         wait_for("the sink to be paused", || {

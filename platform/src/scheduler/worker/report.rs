@@ -545,12 +545,13 @@ impl WorkerReporter {
             .take(STREAMS_MAX)
             .map(|backlog| ReportedBacklog {
                 is_orphaned: backlog.is_orphaned(),
-                undelivered: unreplicated::being_drained(&self.context, &backlog).or_else(|| {
-                    let mut reported = last_report.disk.iter().flat_map(|disk| &disk.streams);
-                    let same =
-                        reported.find(|it| it.stream == backlog.stream && it.end == backlog.end);
-                    Some(same?.undelivered?.min(backlog.messages()))
-                }),
+                undelivered: hermod_engine::internal::being_drained(&self.context.engine, &backlog)
+                    .or_else(|| {
+                        let mut reported = last_report.disk.iter().flat_map(|disk| &disk.streams);
+                        let same = reported
+                            .find(|it| it.stream == backlog.stream && it.end == backlog.end);
+                        Some(same?.undelivered?.min(backlog.messages()))
+                    }),
                 workflow: backlog.workflow,
                 stream: backlog.stream,
                 epoch: backlog.epoch,

@@ -199,10 +199,6 @@ fn next_version(keyed: &KeyedDelivery) -> Option<u64> {
 
 /// Returns the unsettled messages before a version, or `None` if they cannot be compared.
 fn earlier_messages(keyed: &mut KeyedDelivery, from: u64) -> Option<VecDeque<(u64, Vec<u64>)>> {
-    if !keyed.setup.may_reread {
-        return None;
-    }
-
     let held = keyed.scheduler.retries().flat_map(|it| &it.records);
     let mut keys: BTreeMap<RecordId, u64> = held.map(|it| (it.ticket.id, it.ticket.key)).collect();
     let abandoned = keyed.tasks.in_flight().flat_map(|task| &task.records);

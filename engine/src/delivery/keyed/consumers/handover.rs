@@ -7,7 +7,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::ConsumerQueue;
-use crate::delivery::keyed::{FeedState, scheduler::HANDOVER_PATIENCE};
+use crate::delivery::{
+    dispatcher::GraphVersions,
+    keyed::{FeedState, scheduler::HANDOVER_PATIENCE},
+};
 
 const INTERVAL: Duration = Duration::from_millis(250);
 
@@ -47,11 +50,15 @@ impl ConsumerQueue {
         delivery.progress.set_queue_keys(delivery.index, keys);
     }
 
-    /// Returns whether no crash can bring back a deleted message. One that is split can take later ones along.
+    /// Returns whether no restart can bring back a deleted message, or give a message another key. One that
+    /// is split can take later ones along.
     fn is_final(&self) -> bool {
         let window = &self.keyed.window;
+        let versions = self.keyed.delivery.steps.versions.since(window.cursor());
+        let mut own = (versions.iter()).filter(|it| it.from < GraphVersions::NEXT_OWNER);
         self.journal.has_stored_all()
             && !window.has_changes()
+            && own.all(|version| version.is_reproducible)
             && window.messages().all(|(_, parts)| parts.is_none())
     }
 }
