@@ -161,7 +161,9 @@ pub(crate) async fn take_over(
 ) -> Result<WorkflowTakeover, StartError> {
     let latest = epoch::latest(log.log(), &plan.id);
     let epoch = ownership.map_or_else(|| epoch::next(latest), |ownership| ownership.epoch);
+    // I3: nothing would drain an orphan in a remote buffer. It continues, even if the store was lost with the node.
     let is_fenced = ownership
+        .filter(|_| !plan.options.buffer_location.is_remote())
         .is_some_and(|owner| orphaned::is_fenced(log.log(), &plan.id, &owner.store, owner.since));
     // I5: the epoch only increases, even if the store changes.
     if epoch <= latest && !is_fenced {

@@ -111,6 +111,19 @@ impl SettledRanges {
         self.ranges().map(|range| range.end - range.start).sum()
     }
 
+    /// Returns how many of some messages are not settled whole.
+    pub(crate) fn unsettled_in(&self, seqs: &Range<u64>) -> u64 {
+        let start = self.next_unsettled(seqs.start).min(seqs.end);
+        let settled = self
+            .0
+            .range(start..seqs.end)
+            .map(|(from, entry)| match entry {
+                SettledEntry::Until(end) => seqs.end.min(*end) - from,
+                SettledEntry::Parts { .. } => 0,
+            });
+        seqs.end - start - settled.sum::<u64>()
+    }
+
     /// Returns the messages that are settled whole.
     pub(crate) fn ranges(&self) -> impl Iterator<Item = Range<u64>> {
         self.0.iter().filter_map(|(start, entry)| match entry {

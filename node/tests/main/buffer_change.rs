@@ -155,6 +155,21 @@ fn i3_workflow_does_not_leave_a_backlog_in_a_remote_or_file_buffer() {
 }
 
 #[test]
+fn i1_remote_buffer_survives_the_loss_of_the_metadata_store() {
+    let server = NatsTestServer::start();
+    let bundle = with_nats(&server.url());
+    let [lost, replacement] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let mut platform = start_platform(lost.path());
+    platform.run(&bundle);
+    platform.send_to_paused_sink("1");
+    platform.node.kill();
+
+    let platform = start_platform(replacement.path());
+    platform.run(&bundle);
+    platform.resume_and_expect(replacement.path(), &["1"]);
+}
+
+#[test]
 fn i3_dead_letters_move_to_a_remote_buffer() {
     let server = NatsTestServer::start();
     let directory = tempfile::tempdir().unwrap();

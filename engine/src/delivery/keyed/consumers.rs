@@ -28,8 +28,8 @@ use self::{
     receipt::ReceiptIssuer, receiving::WaitingPoll,
 };
 use super::{
-    KeyedDelivery, feed::FeedRequests, is_stop, queues::QueueBlockage, record::KEYLESS,
-    status::EDIT_WAIT,
+    KeyedDelivery, feed::FeedRequests, is_stop, parking::HANDOVER_KEYS_MAX, queues::QueueBlockage,
+    record::KEYLESS, status::EDIT_WAIT,
 };
 use crate::{
     buffer::WorkflowBuffer,
@@ -289,6 +289,13 @@ impl ConsumerQueue {
             return Some(format!(
                 "{} messages are received and not deleted, which is the limit; no others are handed out",
                 self.attempts.len()
+            ));
+        }
+        if self.keyed.delivery.healing.is_orphan && queues.keys() > HANDOVER_KEYS_MAX {
+            return Some(format!(
+                "{} keys have undeleted messages, and the next owner waits with all keys until at most \
+                 {HANDOVER_KEYS_MAX} have",
+                queues.keys()
             ));
         }
         // Compaction frees the buffer without parking, but only parking frees the look-ahead.

@@ -56,7 +56,7 @@ const ONE_RECORD: LogReadLimit = LogReadLimit {
 const FULL_QUOTA_SHARE: f64 = 0.9;
 
 /// I9: a next owner holds all keys if more than these are left.
-const HANDOVER_KEYS_MAX: usize = 4096;
+pub(super) const HANDOVER_KEYS_MAX: usize = 4096;
 
 pub(super) struct KeyParking {
     delivery: Arc<SinkDelivery>,

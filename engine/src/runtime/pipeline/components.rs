@@ -131,6 +131,7 @@ impl Pipeline {
                     queue,
                     self.checkpoint.clone(),
                     metrics,
+                    self.gates.clone(),
                 );
                 self.spawn_component(tasks, "queue limits", failure_tx, limits);
             }

@@ -15,9 +15,15 @@ use crate::{
         checkpoint::Checkpointer,
         kept::KeptRead,
         parking::{ParkedReadError, ParkedStream},
+        progress::DeliveryProgress,
     },
     observe::metrics::EngineMetrics,
-    primitives::{clock, mutex::Mutex, stop::StopReason},
+    primitives::{
+        clock,
+        gates::{FormatGates, GatedFormat},
+        mutex::Mutex,
+        stop::StopReason,
+    },
     storage::{envelope, parked},
 };
 
@@ -40,6 +46,7 @@ pub(super) async fn enforce(
     settings: QueueSettings,
     checkpoint: Arc<Checkpointer>,
     metrics: EngineMetrics,
+    gates: FormatGates,
 ) -> Result<(), StopReason> {
     let WorkflowBuffer::File(buffer) = &shared.buffer else {
         return Ok(());
@@ -51,6 +58,9 @@ pub(super) async fn enforce(
     let meter = Arc::new(Mutex::new(BacklogMeter {
         buffer: buffer.clone(),
         sink: sink.clone(),
+        progress: shared.progress.clone(),
+        index,
+        gates,
         bytes_max: settings.max_backlog_bytes,
         portions: VecDeque::new(),
         kept_moves: 0,
@@ -139,6 +149,9 @@ struct QueueBacklog {
 struct BacklogMeter {
     buffer: Arc<FileBuffer>,
     sink: Text,
+    progress: Arc<DeliveryProgress>,
+    index: usize,
+    gates: FormatGates,
     bytes_max: Option<u64>,
     /// The messages from the cursor on that have been measured.
     portions: VecDeque<Portion>,
@@ -152,7 +165,10 @@ struct BacklogMeter {
 struct Portion {
     start: u64,
     end: u64,
+    records: u64,
     bytes: u64,
+    /// The share of that which counts toward the limit.
+    counted_bytes: u64,
 }
 
 impl BacklogMeter {
@@ -168,7 +184,7 @@ impl BacklogMeter {
         let mut excess = self.excess_bytes(backlog.cursor, parked_bytes)?;
         // What is parked ahead of the cursor is still in the buffer, and must not count twice.
         for info in &streams {
-            if excess > 0 {
+            if excess > 0 && !self.is_compacted() {
                 let bytes = bytes_ahead(&log, info, backlog.cursor)?;
                 parked_bytes -= bytes;
                 excess = excess.saturating_sub(bytes);
@@ -180,7 +196,7 @@ impl BacklogMeter {
         if excess > parked_bytes {
             excess -= parked_bytes;
             let last = self.portions.iter().find(|portion| {
-                excess = excess.saturating_sub(portion.bytes);
+                excess = excess.saturating_sub(portion.counted_bytes);
                 excess == 0
             });
             return Ok(last.map(|portion| portion.end));
@@ -281,18 +297,43 @@ impl BacklogMeter {
             match self.portions.back_mut() {
                 Some(last) if last.bytes + bytes as u64 <= limit.bytes as u64 => {
                     last.end = next;
+                    last.records += records.len() as u64;
                     last.bytes += bytes as u64;
                 }
                 _ => self.portions.push_back(Portion {
                     start,
                     end: next,
+                    records: records.len() as u64,
                     bytes: bytes as u64,
+                    counted_bytes: 0,
                 }),
             }
         }
 
-        let buffered_bytes: u64 = self.portions.iter().map(|portion| portion.bytes).sum();
-        Ok((buffered_bytes + parked_bytes).saturating_sub(bytes_max))
+        Ok((self.count_portions() + parked_bytes).saturating_sub(bytes_max))
+    }
+
+    /// Returns about how many bytes the portions keep in use. I3: messages that compaction is about to
+    /// free must not push out the postponed ones before them.
+    fn count_portions(&mut self) -> u64 {
+        let is_compacted = self.is_compacted();
+        self.progress.with_settled(self.index, |settled| {
+            for portion in &mut self.portions {
+                let counted = if is_compacted {
+                    settled.unsettled_in(&(portion.start..portion.end))
+                } else {
+                    portion.records
+                };
+                portion.counted_bytes =
+                    portion.bytes * counted.min(portion.records) / portion.records;
+            }
+        });
+        self.portions.iter().map(|it| it.counted_bytes).sum()
+    }
+
+    /// Returns whether the buffer can free the deleted and parked messages ahead of the cursor.
+    fn is_compacted(&self) -> bool {
+        self.gates.is_open(GatedFormat::QueueJournal)
     }
 }
 

@@ -98,6 +98,23 @@ fn i9_more_postponed_keys_than_can_be_parked_neither_fill_the_quota_nor_are_drop
 }
 
 #[test]
+fn i3_a_burst_of_deleted_messages_pushes_out_no_postponed_one() {
+    let mut scenario = crowded(Some(100_000));
+    scenario.plan.buffer = BufferPlan::FILE;
+    scenario.limits.parked_keys = 0;
+    scenario.run(async |workflow| {
+        receive_exactly(workflow, 3).await;
+        for n in 0..40 {
+            scenario.source.add([large(n)]);
+            let received = receive_exactly(workflow, 1).await;
+            update(workflow, &received[0], None).await.unwrap();
+        }
+        sleep(10 * SECOND).await;
+        assert_eq!(workflow.flows()[0].queue.unwrap().dropped, 0);
+    });
+}
+
+#[test]
 fn i15_deleted_messages_leave_the_buffer_without_a_quota_once_all_nodes_can_follow() {
     let mut scenario = crowded(None);
     scenario.plan.buffer = BufferPlan::FILE;

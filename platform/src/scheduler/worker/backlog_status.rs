@@ -54,34 +54,41 @@ impl HandoverWait {
         let extent = self.older.keys.as_ref().map_or("", |_| " of some keys");
         let former = self.sinks.iter().find(|former| former.id == sink.id);
         let failure = former.and_then(|former| former.trouble.as_ref());
-        let cause = match failure {
-            Some(failure) => format!("and they fail there: {}", failure.blocked),
-            None => {
-                "which needs both that node and the sink to be up; if the node will not return, \
-                     declare its backlog lost"
+        let cause = match (former, failure) {
+            (_, Some(failure)) => format!(", and they fail there: {}", failure.blocked),
+            (Some(_), None) if is_unhindered(sink) => return,
+            (Some(_), None) => String::new(),
+            (None, _) => {
+                ", which needs both that node and the sink to be up; if the node will not \
+                          return, declare its backlog lost"
                     .to_owned()
             }
         };
 
         sink.trouble = Some(ConnectorOutageStatus {
-            blocked: format!(
-                "node `{node}` must deliver its older messages{extent} first, {cause}"
-            ),
+            blocked: format!("node `{node}` must deliver its older messages{extent} first{cause}"),
             blocked_since_ms: self.since_ms,
             blocked_latest_ms: self.since_ms,
             failures: 0,
         });
         sink.more.catch_up_ms = None;
 
-        if let Some(former) = former.filter(|_| sink.more.blocking_seq.is_none())
-            && former.more.remedies.contains(&Remedy::Unblock)
-        {
+        let Some(former) = former.filter(|_| sink.more.blocking_seq.is_none()) else {
+            return;
+        };
+        if let Some(text) = &former.more.bottleneck {
+            sink.more.bottleneck = Some(format!("on node `{node}`, {text}"));
+        }
+        if former.more.remedies.contains(&Remedy::Unblock) {
             sink.more.blocking_seq = former.more.blocking_seq;
             sink.more.remedies.push(Remedy::Unblock);
-            let bottleneck = former.more.bottleneck.as_ref();
-            sink.more.bottleneck = bottleneck.map(|text| format!("on node `{node}`, {text}"));
         }
     }
+}
+
+/// Returns whether a queue has begun to hand out messages, and holds no key.
+fn is_unhindered(sink: &ExtendedSinkState) -> bool {
+    sink.more.queue.is_some() && sink.more.bottleneck.is_none()
 }
 
 /// Removes a workflow's wait from its status when dropped.
