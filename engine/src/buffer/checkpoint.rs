@@ -42,8 +42,8 @@ const COALESCE_INTERVAL: Duration = Duration::from_millis(25);
 /// Interval between checks for retained messages that have expired.
 const RETENTION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a ring's position waits for the commits that it covers to be saved. It is left out after that.
-const COMMITS_TIMEOUT: Duration = Duration::from_secs(4);
+/// How long a ring's last position waits for the store, which must first have the commits that it covers.
+const LAST_POSITION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Persists sink cursors and the source position as delivery progresses.
 pub(crate) struct Checkpointer {
@@ -205,6 +205,22 @@ impl Checkpointer {
         self.write_with(None).await
     }
 
+    /// Like [`Self::write`], for a run that must end even if the store is away.
+    pub(crate) async fn write_last(&self) -> Result<(), StopReason> {
+        if self.position_key.is_some() {
+            let save = self.tables.save_commits_for_position();
+            let Ok(saved) = tokio::time::timeout(LAST_POSITION_TIMEOUT, save).await else {
+                tracing::warn!(
+                    workflow = %self.workflow,
+                    "cannot store the source's last position in time, so the next run reads some messages again"
+                );
+                return Ok(());
+            };
+            saved?;
+        }
+        self.write().await
+    }
+
     /// Like [`Self::write`], and appends a record to a stream in the same atomic write.
     pub(crate) async fn write_with(
         &self,
@@ -214,13 +230,7 @@ impl Checkpointer {
         // The low mark comes first, so that the source is never acknowledged past a stored cursor.
         let low_mark = self.progress.low();
         if self.position_key.is_some() && low_mark.position != last_checkpoint.position {
-            // A ring has nothing else to store, and a stop must not wait for a store that is away.
-            let save = self.tables.save_commits_for_position();
-            let Ok(saved) = tokio::time::timeout(COMMITS_TIMEOUT, save).await else {
-                self.progress.notify_moved();
-                return Ok(());
-            };
-            saved?;
+            self.tables.save_commits_for_position().await?;
         }
         let snapshot = self.changes_since(&last_checkpoint);
         let lowest_cursor = snapshot.cursors.iter().copied().min().unwrap_or(0);

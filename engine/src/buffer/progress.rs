@@ -349,6 +349,11 @@ impl DeliveryProgress {
         self.state.lock().sinks[sink].has_finished(&(seq..seq.saturating_add(1)))
     }
 
+    /// Returns how many of some messages ahead of a sink's cursor it may have yet to finish.
+    pub(crate) fn unfinished_in(&self, sink: usize, seqs: &Range<u64>) -> u64 {
+        self.state.lock().sinks[sink].unfinished_in(seqs)
+    }
+
     pub(crate) fn failure_clocks(&self, sink: usize) -> FailureClocks {
         self.state.lock().sinks[sink].failure_clocks.clone()
     }

@@ -24,6 +24,12 @@ impl TableTracker {
         };
         let stream = stream.to_owned();
         *offset = Some(ConfirmedOffset { stream, seq });
+        // A sink that does not say where its target is has no sums of its offsets.
+        let has_sums = (state.losses.get(sink)).is_some_and(|losses| losses.commits.is_some());
+        if state.is_only_record() && !has_sums {
+            return state.touch(SaveUrgency::BeforeAcknowledgment);
+        }
+
         state.has_newer_offsets = true;
         if now_ms - state.offsets_touched_ms >= OFFSET_SAVE_INTERVAL_MS {
             state.offsets_touched_ms = now_ms;

@@ -129,6 +129,19 @@ impl SinkProgress {
         (!may_be_parked).then_some(true)
     }
 
+    pub(super) fn unfinished_in(&self, seqs: &Range<u64>) -> u64 {
+        let may_be_parked = self.oldest_parked.is_some_and(|oldest| oldest < seqs.end);
+        let listed_from = if may_be_parked {
+            self.unlisted_until.clamp(seqs.start, seqs.end)
+        } else {
+            seqs.start
+        };
+
+        let listed = listed_from..seqs.end;
+        let parked = self.listed.range(listed.clone()).count() as u64;
+        listed_from - seqs.start + self.settled.unsettled_in(&listed) + parked
+    }
+
     /// Returns how many messages below `end` are ahead of the cursor or parked.
     pub(super) fn backlog(&self, end: u64) -> u64 {
         (end.saturating_sub(self.cursor) + self.parked_records)

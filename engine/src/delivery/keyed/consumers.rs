@@ -307,7 +307,8 @@ impl ConsumerQueue {
                 "reading may pause until more messages are deleted ({refusal})"
             ));
         }
-        if queues.ready().next().is_some() {
+        let waits_for_former = self.keyed.parking.has_earlier_keys() && queues.has_held_key();
+        if queues.ready().next().is_some() && !waits_for_former {
             return None;
         }
 

@@ -165,10 +165,9 @@ struct BacklogMeter {
 struct Portion {
     start: u64,
     end: u64,
-    records: u64,
+    /// How many of its messages are counted, and their size.
+    messages: u64,
     bytes: u64,
-    /// The share of that which counts toward the limit.
-    counted_bytes: u64,
 }
 
 impl BacklogMeter {
@@ -184,7 +183,7 @@ impl BacklogMeter {
         let mut excess = self.excess_bytes(backlog.cursor, parked_bytes)?;
         // What is parked ahead of the cursor is still in the buffer, and must not count twice.
         for info in &streams {
-            if excess > 0 && !self.is_compacted() {
+            if excess > 0 {
                 let bytes = bytes_ahead(&log, info, backlog.cursor)?;
                 parked_bytes -= bytes;
                 excess = excess.saturating_sub(bytes);
@@ -196,7 +195,7 @@ impl BacklogMeter {
         if excess > parked_bytes {
             excess -= parked_bytes;
             let last = self.portions.iter().find(|portion| {
-                excess = excess.saturating_sub(portion.counted_bytes);
+                excess = excess.saturating_sub(portion.bytes);
                 excess == 0
             });
             return Ok(last.map(|portion| portion.end));
@@ -297,43 +296,72 @@ impl BacklogMeter {
             match self.portions.back_mut() {
                 Some(last) if last.bytes + bytes as u64 <= limit.bytes as u64 => {
                     last.end = next;
-                    last.records += records.len() as u64;
+                    last.messages += records.len() as u64;
                     last.bytes += bytes as u64;
                 }
                 _ => self.portions.push_back(Portion {
                     start,
                     end: next,
-                    records: records.len() as u64,
+                    messages: records.len() as u64,
                     bytes: bytes as u64,
-                    counted_bytes: 0,
                 }),
             }
         }
 
-        Ok((self.count_portions() + parked_bytes).saturating_sub(bytes_max))
+        let buffered_bytes: u64 = self.portions.iter().map(|portion| portion.bytes).sum();
+        self.discount_deleted((buffered_bytes + parked_bytes).saturating_sub(bytes_max))
     }
 
-    /// Returns about how many bytes the portions keep in use. I3: messages that compaction is about to
-    /// free must not push out the postponed ones before them.
-    fn count_portions(&mut self) -> u64 {
-        let is_compacted = self.is_compacted();
-        self.progress.with_settled(self.index, |settled| {
-            for portion in &mut self.portions {
-                let counted = if is_compacted {
-                    settled.unsettled_in(&(portion.start..portion.end))
-                } else {
-                    portion.records
-                };
-                portion.counted_bytes =
-                    portion.bytes * counted.min(portion.records) / portion.records;
+    /// Takes deleted messages out of the portions until no excess is left, and returns the rest of it.
+    /// I3: compaction is about to free them, so they must not push out the postponed ones.
+    fn discount_deleted(&mut self, mut excess: u64) -> Result<u64, ParkedReadError> {
+        if !self.gates.is_open(GatedFormat::QueueJournal) {
+            return Ok(excess);
+        }
+
+        for index in 0..self.portions.len() {
+            if excess == 0 {
+                break;
             }
-        });
-        self.portions.iter().map(|it| it.counted_bytes).sum()
+            let seqs = self.portions[index].start..self.portions[index].end;
+            let messages = self.progress.unfinished_in(self.index, &seqs);
+            if messages >= self.portions[index].messages {
+                continue;
+            }
+
+            let bytes = if messages == 0 {
+                0
+            } else {
+                self.undeleted_bytes(seqs)?
+            };
+            let portion = &mut self.portions[index];
+            excess = excess.saturating_sub(portion.bytes.saturating_sub(bytes));
+            portion.messages = messages;
+            portion.bytes = bytes;
+        }
+        Ok(excess)
     }
 
-    /// Returns whether the buffer can free the deleted and parked messages ahead of the cursor.
-    fn is_compacted(&self) -> bool {
-        self.gates.is_open(GatedFormat::QueueJournal)
+    fn undeleted_bytes(&self, mut seqs: Range<u64>) -> Result<u64, ParkedReadError> {
+        let mut bytes: u64 = 0;
+        while !seqs.is_empty() {
+            let limit = LogReadLimit {
+                records: READ_RECORDS.min((seqs.end - seqs.start) as usize),
+                bytes: READ_BYTES,
+            };
+            let records = self.read(seqs.start, limit)?;
+            let Some((last, _)) = records.last() else {
+                break;
+            };
+
+            for (seq, envelope) in &records {
+                if *seq < seqs.end && self.progress.has_finished(self.index, *seq) != Some(true) {
+                    bytes += envelope.len() as u64;
+                }
+            }
+            seqs.start = last + 1;
+        }
+        Ok(bytes)
     }
 }
 

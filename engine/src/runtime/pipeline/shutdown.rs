@@ -108,7 +108,7 @@ impl Pipeline {
         }
         components.tasks.cancel();
         components.delivery_tasks.cancel();
-        self.checkpoint.write().await?;
+        self.checkpoint.write_last().await?;
         if let Some(savepoints) = self.savepoint_writer() {
             savepoints.finish().await;
         }
@@ -276,7 +276,7 @@ impl Pipeline {
         components.delivery_tasks.cancel();
         components.tasks.ended().await;
         components.delivery_tasks.ended().await;
-        if let Err(error) = self.checkpoint.write().await
+        if let Err(error) = self.checkpoint.write_last().await
             && !self.log_revoked.is_cancelled()
         {
             tracing::warn!(workflow = %self.shared.plan.id, %error, "cannot checkpoint the sink cursors");

@@ -22,7 +22,7 @@ use super::{
     update_all,
 };
 use crate::{
-    kit::{MemorySink, edge, node, open_log, sink_plan},
+    kit::{MemorySink, MemorySource, edge, node, open_log, pull_source, sink_plan},
     model::{
         edits::{SPLIT, set_steps, stop},
         limits::{self, shrink},
@@ -105,12 +105,38 @@ fn i3_a_burst_of_deleted_messages_pushes_out_no_postponed_one() {
     scenario.run(async |workflow| {
         receive_exactly(workflow, 3).await;
         for n in 0..40 {
+            let small = (0..20).map(|key| Message::new("100", "{}").with_key(format!("{n}/{key}")));
+            scenario.source.add(small);
+            receive_exactly(workflow, 20).await;
             scenario.source.add([large(n)]);
             let received = receive_exactly(workflow, 1).await;
             update(workflow, &received[0], None).await.unwrap();
         }
         sleep(10 * SECOND).await;
         assert_eq!(workflow.flows()[0].queue.unwrap().dropped, 0);
+    });
+}
+
+#[test]
+fn i13_messages_that_are_parked_behind_an_unreceived_one_count_toward_the_limit() {
+    let mut scenario = crowded(Some(200_000));
+    scenario.source = MemorySource::default();
+    scenario.plan.source = pull_source(&scenario.source);
+    scenario.run(async |workflow| {
+        let deleted = Message::new("100", "{}").with_key("deleted");
+        scenario.source.add([large(0), deleted]);
+        let received = receive_exactly(workflow, 2).await;
+        update(workflow, &received[1], None).await.unwrap();
+        until(workflow, || workflow.flows()[0].parked == 1).await;
+
+        let unreceived = Message::new("101", "{}").with_key("unreceived");
+        scenario.source.add([unreceived]);
+        for n in 1..60 {
+            scenario.source.add([large(n)]);
+            until(workflow, || workflow.status().next == n as u64 + 3).await;
+            sleep(SECOND).await;
+        }
+        until(workflow, || workflow.status().buffered <= 10).await;
     });
 }
 
