@@ -239,6 +239,20 @@ impl SinkDelivery {
         target.is_some_and(|target| target.watch().loss().is_some())
     }
 
+    /// Notes how far the target has committed. It must precede the cursor, so that a loss shows after a crash.
+    async fn record_commits(&self) -> Result<(), StopReason> {
+        let Some(offset) = self.progress.target(self.index) else {
+            return Ok(());
+        };
+        let own = offset.watch().confirmed().map_or(0, |last| last + 1);
+        self.tables.tracker().record_own_commits(&self.id, own);
+
+        if self.healing.acknowledges_at_once {
+            self.tables.save_commits().await?;
+        }
+        Ok(())
+    }
+
     /// I5: waits while the lease is overdue. It is then either renewed, or the workflow is aborted.
     async fn await_lease(&self) {
         while self

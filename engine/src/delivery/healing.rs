@@ -49,22 +49,6 @@ pub(crate) struct HealingSetup {
     pub(crate) acknowledges_at_once: bool,
 }
 
-impl SinkDelivery {
-    /// Notes how far the target has committed. It must precede the cursor, so that a loss shows after a crash.
-    pub(super) async fn record_commits(&self) -> Result<(), StopReason> {
-        let Some(offset) = self.progress.target(self.index) else {
-            return Ok(());
-        };
-        let own = offset.watch().confirmed().map_or(0, |last| last + 1);
-        self.tables.tracker().record_own_commits(&self.id, own);
-
-        if self.healing.acknowledges_at_once {
-            self.tables.save_commits().await?;
-        }
-        Ok(())
-    }
-}
-
 impl HealingSetup {
     fn check_interval(&self) -> Duration {
         Duration::from_millis(self.check_interval_ms)

@@ -44,6 +44,7 @@ use super::{
     SinkDelivery,
     dispatcher::{SINK_QUEUE_CAPACITY, SinkFeed, SinkWork},
     judgment::AttemptVerdict,
+    stop_conditions::cut_at_stop,
     unconfirmed::UnconfirmedWrites,
 };
 use crate::{
@@ -402,7 +403,7 @@ impl KeyedDelivery {
             next: work.next,
             position: work.position,
         };
-        if let Some(reason) = self.delivery.cut_at_stop(&mut records) {
+        if let Some(reason) = cut_at_stop(&self.delivery, &mut records) {
             self.input = FeedState::Ended(Err(reason));
             until = ProgressMark::default();
         }

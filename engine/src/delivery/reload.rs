@@ -11,6 +11,7 @@ use hermod_wal::LogReadLimit;
 use super::{
     SinkDelivery,
     dispatcher::{ChunkEvaluator, EvaluatorContext},
+    stop_conditions::cut_at_stop,
 };
 use crate::{
     buffer::{
@@ -297,7 +298,7 @@ impl<'a> ParkedEvaluator<'a> {
         let delivery = self.delivery;
         let mut records =
             run_steps(delivery.steps.out_of_turn(), delivery.index, inputs, true).await?;
-        if let Some(reason) = delivery.cut_at_stop(&mut records) {
+        if let Some(reason) = cut_at_stop(delivery, &mut records) {
             return Err(reason);
         }
 

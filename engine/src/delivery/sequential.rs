@@ -11,6 +11,7 @@ use super::{
     input::WriterInput,
     parked::ParkedBacklog,
     pending_batch::{self, PendingBatch},
+    stop_conditions::cut_at_stop,
     unconfirmed::UnconfirmedWrites,
     writer::{BatchWriteEnd, BatchWriter},
 };
@@ -144,7 +145,7 @@ impl<'a> SequentialWriter<'a> {
                 }
             };
             delivery.drop_skipped_records(&mut records).await?;
-            let stop_reason = delivery.cut_at_stop(&mut records);
+            let stop_reason = cut_at_stop(delivery, &mut records);
             delivery.tables.screen(&mut records).await?;
             if let Some(stop_reason) = stop_reason {
                 return self

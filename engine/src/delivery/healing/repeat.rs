@@ -25,6 +25,7 @@ use crate::{
         input::WriterInput,
         pending_batch::PendingBatch,
         reload::digest_of,
+        stop_conditions::cut_at_stop,
         writer::{BatchWriteEnd, BatchWriter},
     },
     graph::SinkSet,
@@ -182,7 +183,7 @@ impl<'a> Repetition<'a> {
             entries.retain(|entry| self.may_evaluate(&evidence[(entry.seq - seqs.start) as usize]));
             let (mut work, failed) = self.evaluate(&mut evaluator, entries, last + 1).await?;
             let is_exact = self.keep_delivered(&mut work, seqs.start, &evidence, &failed);
-            if delivery.cut_at_stop(&mut work.records).is_some() {
+            if cut_at_stop(delivery, &mut work.records).is_some() {
                 return Ok(RepeatEnd::Incomplete(HealingObstacle::OtherOutput));
             }
             // The other messages are still worth having. The mark is durable before the offset passes the gap.
