@@ -16,7 +16,6 @@ use hermod_sdk::{Position, Text};
 use serde::{Deserialize, Serialize};
 
 use super::former_offsets::FormerOffset;
-use crate::plan::KeySettings;
 
 /// The right to run a workflow, derived from a lease in the metadata store.
 #[derive(Clone)]
@@ -156,26 +155,6 @@ pub struct BacklogKeys {
     pub(crate) definitions: BTreeSet<u64>,
     /// For each sink, the hashes of the keys under any of them. A sink that is missing may have any keys.
     pub(crate) sinks: BTreeMap<String, BTreeSet<u64>>,
-    /// The keys hold only for later messages that would have had the same key with each of these settings.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) presumed: Vec<KeySettings>,
-}
-
-/// The settings of messages that lack the header of a later edit, and are presumed to keep their keys.
-#[derive(Default)]
-pub(crate) struct KeyPresumptions {
-    /// Those that this run tells a next owner.
-    pub(super) own: Vec<KeySettings>,
-    /// Those of former owners, while this run waits for them.
-    pub(crate) earlier: Vec<KeySettings>,
-}
-
-impl KeyPresumptions {
-    pub(crate) fn add_own(&mut self, settings: &KeySettings) {
-        if !self.own.contains(settings) {
-            self.own.push(settings.clone());
-        }
-    }
 }
 
 impl BacklogKeys {
@@ -184,7 +163,6 @@ impl BacklogKeys {
     pub fn union(mut self, other: &Self) -> Self {
         self.definitions
             .retain(|definition| other.definitions.contains(definition));
-        self.presumed.extend_from_slice(&other.presumed);
         self.sinks.retain(|sink, keys| {
             let more = other.sinks.get(sink);
             keys.extend(more.into_iter().flatten());

@@ -7,7 +7,7 @@ mod successes;
 use std::{
     collections::{BTreeSet, HashMap},
     ops::Range,
-    sync::{Arc, MutexGuard},
+    sync::Arc,
 };
 
 use hermod_sdk::{Position, Text};
@@ -15,9 +15,7 @@ use hermod_wal::StreamId;
 use prometheus::IntCounter;
 use tokio::sync::{Notify, watch};
 
-use super::{
-    RingBuffer, outcomes::OutcomeLedger, ownership::KeyPresumptions, target_offset::TargetOffset,
-};
+use super::{RingBuffer, outcomes::OutcomeLedger, target_offset::TargetOffset};
 use crate::{
     primitives::mutex::Mutex,
     storage::{failure_clocks::FailureClocks, keys, settled::SettledRanges, source_position},
@@ -66,7 +64,6 @@ pub(crate) struct DeliveryProgress {
     is_blocked: watch::Sender<bool>,
     /// For each sink, the keys that those messages have, or `None` if they may have any.
     earlier_keys: Vec<watch::Sender<Option<BTreeSet<u64>>>>,
-    presumptions: Mutex<KeyPresumptions>,
     // Trimmed inline rather than by a task, because ingest may be waiting for the space.
     ring: Option<Arc<RingBuffer>>,
     outcomes: OutcomeLedger,
@@ -150,7 +147,6 @@ impl DeliveryProgress {
                 .iter()
                 .map(|_| watch::Sender::new(Some(BTreeSet::new())))
                 .collect(),
-            presumptions: Mutex::default(),
             ring,
             outcomes: OutcomeLedger::default(),
             targets: Vec::new(),
@@ -218,10 +214,6 @@ impl DeliveryProgress {
 
     pub(super) fn queue_keys(&self, sink: usize) -> Option<BTreeSet<u64>> {
         self.state.lock().sinks[sink].queue_keys.clone()
-    }
-
-    pub(crate) fn presumptions(&self) -> MutexGuard<'_, KeyPresumptions> {
-        self.presumptions.lock()
     }
 
     /// Returns whether previous owners may still have older messages to deliver.

@@ -408,7 +408,6 @@ impl KeyedDelivery {
             until = ProgressMark::default();
         }
         self.delivery.tables.screen(&mut records).await?;
-        let disputed = Box::pin(self.issuer.edits().disputed_by_former(&records)).await;
 
         let arrived = Instant::now();
         self.window.defer_gaps(self.delivery.flow.is_paused());
@@ -417,10 +416,7 @@ impl KeyedDelivery {
         });
         for record in records {
             self.has_seen_keys |= ![KEYLESS, BARRIERS].contains(&record.key);
-            let mut record = self.scheduler.recall(self.issue(record, arrived));
-            if disputed.contains(&record.ticket.id.seq) {
-                record.ticket.key = BARRIERS;
-            }
+            let record = self.scheduler.recall(self.issue(record, arrived));
             self.scheduler.queues_mut().push(record);
         }
         self.parking.check_new_records(self.scheduler.queues_mut());

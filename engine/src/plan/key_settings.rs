@@ -39,11 +39,7 @@ pub(crate) enum SourceKey {
 
 /// The key that other settings would have given a message cannot be computed.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum UnknownKey {
-    /// It is in a header that was not stored.
-    Header,
-    Other,
-}
+pub(crate) struct UnknownKey;
 
 impl SourceKey {
     /// Returns the settings in a source's `config` with their fingerprint, if it has any.
@@ -86,7 +82,7 @@ impl KeySettings {
             return Ok(message.key.clone());
         }
 
-        let source = source.ok_or(UnknownKey::Other)?;
+        let source = source.ok_or(UnknownKey)?;
         match self.of_source(source) {
             own @ Some(_) if own == accepted_with.of_source(source) => Ok(message.key.clone()),
             Some(SourceKey::Field(path)) => Ok(LaneKey::Payload(path.clone()).value_of(message)),
@@ -97,9 +93,9 @@ impl KeySettings {
                 // The stored text joins repeated headers, and repairs their encoding.
                 let stored = LaneKey::Metadata(name.clone()).value_of(message);
                 let exact = stored.filter(|text| text.is_ascii() && !text.contains(&b','));
-                exact.map(Some).ok_or(UnknownKey::Header)
+                exact.map(Some).ok_or(UnknownKey)
             }
-            Some(SourceKey::Default | SourceKey::Unstored(_)) | None => Err(UnknownKey::Other),
+            Some(SourceKey::Default | SourceKey::Unstored(_)) | None => Err(UnknownKey),
         }
     }
 
@@ -150,23 +146,19 @@ mod tests {
             (
                 json!({"key_header": "X-Twice"}),
                 Some("in"),
-                Err(UnknownKey::Header),
+                Err(UnknownKey),
             ),
             (json!({"key_field": "order.id"}), Some("other"), key("old")),
             (
                 json!({"key_header": "X-Order"}),
                 Some("in"),
-                Err(UnknownKey::Header),
+                Err(UnknownKey),
             ),
-            (
-                json!({"key_field": "order.id"}),
-                None,
-                Err(UnknownKey::Other),
-            ),
+            (json!({"key_field": "order.id"}), None, Err(UnknownKey)),
             (
                 json!({"key_field": "order.id"}),
                 Some("renamed"),
-                Err(UnknownKey::Other),
+                Err(UnknownKey),
             ),
         ];
         for (config, source, expected) in table {

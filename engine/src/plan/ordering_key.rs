@@ -19,9 +19,6 @@ pub(crate) struct OrderingKey {
     is_service: bool,
     /// Whether an event without a key is ordered against those of all keys.
     orders_keyless_events: bool,
-    /// Whether a waiting message keeps its key after an edit that cannot be tried on it, for as long
-    /// as later messages do.
-    pub(crate) presumes_keys: bool,
 }
 
 impl ExecutionPlan {
@@ -63,7 +60,6 @@ impl ExecutionPlan {
             is_service: terms.requests.is_some(),
             orders_keyless_events: self.options.checks == SafetyChecks::Strict
                 && !self.options.isolates_keys,
-            presumes_keys: self.options.isolates_keys,
         }
     }
 }
@@ -77,7 +73,6 @@ impl OrderingKey {
             target,
             is_service: false,
             orders_keyless_events: false,
-            presumes_keys: false,
         }
     }
 

@@ -169,42 +169,39 @@ fn i4_a_new_key_field_holds_only_the_keys_that_parked_messages_would_get() {
 }
 
 #[test]
-fn i4_a_new_key_header_holds_no_other_key_until_it_changes_one() {
-    for (edition, expected) in [(3, vec![21, 22]), (2, vec![])] {
+fn i4_a_header_that_a_failing_message_lacks_holds_all_keys_until_it_is_given_up() {
+    for edition in [2, 3] {
         let service = KeyedService::new(RequestUnit::Message, 1000);
         let mut scenario = KeyedScenario::new(&service, 0, 4);
         scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
         scenario.set_edition(edition);
+        scenario.set("dead_letter_after", 60_000);
         set_key_field(&mut scenario, "team");
         let by_team = |n, team: &'static str| message(n, team).with_key(team);
-        scenario.source.add([by_team(0, "A"), by_team(10, "B")]);
-        service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
+        scenario.source.add([by_team(0, "A"), by_team(1, "A")]);
+        service.fail(|numbers| (numbers[0] <= 1).then_some(Answered));
         scenario.run(async |workflow| {
-            until(workflow, || workflow.flows()[0].parked == 1).await;
+            for n in 10..15 {
+                scenario.source.add([by_team(n, "B")]);
+                sleep(Duration::from_secs(3)).await;
+            }
+            until(workflow, || workflow.flows()[0].parked == 2).await;
             stop(workflow).await;
         });
 
         scenario.set_option("key_settings", 1);
         scenario.set_option("source_keys", json!({"source": {"header": "header_x"}}));
-        let regrouped = message(23, "C").with_key("all");
-        let later = [by_team(20, "A"), by_team(21, "B"), by_team(22, "B")];
+        scenario.source.add([by_team(20, "B")]);
         let accepted = scenario.run(async |workflow| {
-            scenario.source.add(later);
-            sleep(Duration::from_secs(10)).await;
-            scenario.source.add([regrouped, by_team(24, "B")]);
-            until(workflow, || workflow.status().next == 7).await;
-            sleep(Duration::from_secs(10)).await;
-            stop(workflow).await;
-        });
-        assert_eq!(accepted, expected);
+            sleep(Duration::from_secs(20)).await;
+            let cause = workflow.flows()[0].bottleneck.clone().unwrap();
+            assert!(cause.contains("after an edit"), "{cause}");
+            assert_eq!(workflow.status().buffered, 3);
 
-        let accepted = scenario.run(async |workflow| {
-            sleep(Duration::from_secs(10)).await;
-            service.fail(|_| None);
             until(workflow, || workflow.status().buffered == 0).await;
+            assert_eq!(workflow.status().dead_letters, Some(2));
         });
-        let place = |n| accepted.iter().position(|it| *it == n).unwrap();
-        assert!(place(0) < place(20) && place(0) < place(23), "{accepted:?}");
+        assert_eq!(accepted, [20]);
     }
 }
 

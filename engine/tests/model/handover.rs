@@ -11,7 +11,11 @@ use hermod_engine::{
     AcknowledgmentLevel, Engine, OwnerFenced, PositionReplica, Workflow, WorkflowPlan,
     internal::{BacklogKeys, OtherOwners, SavedOrders, give_orders},
 };
-use hermod_sdk::{Message, Position, RequestFailure::Answered, RequestUnit};
+use hermod_sdk::{
+    Message, Position,
+    RequestFailure::{Answered, NotSent, TimedOut},
+    RequestUnit,
+};
 use hermod_testkit::{is_long_run, sweep_seeds};
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use serde_json::json;
@@ -200,16 +204,27 @@ fn keyed(n: usize, team: &'static str) -> Message {
 /// The former owner's last message fails, so it cannot tell whether the service works.
 #[test]
 fn i13_the_next_owner_shows_whether_a_former_one_has_a_failing_key_or_an_outage() {
-    // The edition, and from which message on the service refuses all.
-    for (edition, outage) in [(2, 99), (2, 0), (3, 99), (3, 0), (3, 12)] {
-        let is_outage = outage < 40;
+    // The edition, from which message on all fail, and how.
+    let table = [
+        (2, 99, Answered),
+        (2, 0, Answered),
+        (3, 99, Answered),
+        (3, 0, Answered),
+        (3, 12, Answered),
+        (3, 99, TimedOut),
+        (3, 0, TimedOut),
+        (3, 12, TimedOut),
+        (3, 99, NotSent),
+    ];
+    for (edition, outage, failure) in table {
+        let is_outage = outage < 40 || failure == NotSent;
         let service = KeyedService::new(RequestUnit::Message, 1000);
         let mut scenario = KeyedScenario::new(&service, 0, 4);
         scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
         scenario.set_edition(edition);
         scenario.set("dead_letter_after", 20_000);
         scenario.source.add([keyed(0, "A")]);
-        service.fail(move |numbers| (numbers[0] >= outage || numbers[0] == 0).then_some(Answered));
+        service.fail(move |numbers| (numbers[0] >= outage || numbers[0] == 0).then_some(failure));
 
         let next_dir = tempfile::tempdir().unwrap();
         let logs = [scenario.dir.path(), next_dir.path()].map(open_log);
@@ -240,7 +255,8 @@ fn i13_the_next_owner_shows_whether_a_former_one_has_a_failing_key_or_an_outage(
                 }
                 if n == 11 {
                     let has_passed = !service.state().accepted.is_empty();
-                    assert_eq!(has_passed, edition == 3 && outage > 0);
+                    let knows_keys = edition == 3 && failure != NotSent;
+                    assert_eq!(has_passed, knows_keys && outage > 0, "{failure:?}");
                 }
             }
 
@@ -323,7 +339,7 @@ fn hand_over(
 }
 
 #[test]
-fn i4_a_key_header_that_a_former_owner_lacks_holds_no_other_key_until_it_changes_one() {
+fn i4_a_key_header_that_a_former_owner_lacks_holds_all_keys() {
     let service = KeyedService::new(RequestUnit::Message, 1000);
     let mut scenario = KeyedScenario::new(&service, 0, 4);
     set_key_field(&mut scenario, "team");
@@ -335,14 +351,12 @@ fn i4_a_key_header_that_a_former_owner_lacks_holds_no_other_key_until_it_changes
         scenario.set_option("source_keys", json!({"source": {"header": "header_x"}}));
     };
     hand_over(&service, scenario, edit, async |source, next| {
-        let regrouped = message(3, "C").with_key("all");
-        source.add([keyed(1, "A"), keyed(2, "B"), regrouped]);
-        until(next, || !service.state().accepted.is_empty()).await;
-        sleep(Duration::from_secs(10)).await;
-        assert_eq!(service.state().accepted, [2]);
+        source.add([keyed(1, "B")]);
+        sleep(Duration::from_secs(20)).await;
+        assert!(service.state().accepted.is_empty());
 
         service.fail(|_| None);
-        until(next, || service.state().accepted == [2, 0, 1, 3]).await;
+        until(next, || service.state().accepted == [0, 1]).await;
     });
 }
 

@@ -26,7 +26,7 @@ use crate::{
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs until it is canceled. `show` gets the sinks of the oldest backlog before `stream`.
-pub(super) async fn keep_in_touch(
+pub(super) async fn exchange_status(
     context: &PlatformContext,
     workflow: &str,
     stream: &str,

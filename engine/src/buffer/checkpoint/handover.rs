@@ -62,7 +62,6 @@ impl Checkpointer {
         is_offered.then(|| BacklogKeys {
             definitions: terms.offered.clone(),
             sinks,
-            presumed: self.progress.presumptions().own.clone(),
         })
     }
 
@@ -72,7 +71,6 @@ impl Checkpointer {
             () = replica.wait_for_previous_owners(self.buffer.stream()) => {}
             () = self.follow_earlier_keys(replica), if self.handover.is_some() => {}
         }
-        self.progress.presumptions().earlier.clear();
         self.progress.set_blocked(false);
     }
 
@@ -82,7 +80,6 @@ impl Checkpointer {
             if let Some(earlier) = replica.keys_of_previous_owners(self.buffer.stream()).await
                 && let Some(terms) = &self.handover
             {
-                (self.progress.presumptions().earlier).clone_from(&earlier.presumed);
                 for (index, sink) in self.sinks.iter().enumerate() {
                     if let Some(keys) = terms.keys_to_hold(&earlier, sink) {
                         self.progress.set_earlier_keys(index, keys);

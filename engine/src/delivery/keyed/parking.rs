@@ -183,7 +183,7 @@ impl KeyParking {
 
     /// Returns the keys that a next owner must hold for the records in the queues, if they are known.
     pub(super) fn keys_left(&self, queues: &KeyedQueues) -> Option<BTreeSet<u64>> {
-        if self.is_searching() || !queues.are_keys_comparable() {
+        if !self.are_moves_known() || !queues.are_keys_comparable() {
             return None;
         }
         if self.delivery.ordering.lanes == LaneKey::Unordered {
@@ -193,10 +193,6 @@ impl KeyParking {
             return None;
         }
 
-        for edit in self.moves.presumed_edits()? {
-            let settings = self.issuer.edits().settings_at(edit);
-            self.delivery.progress.presumptions().add_own(settings);
-        }
         let moved = (self.moves.new_keys()).chain(self.buffered_moves.holds().keys().copied());
         let keys: BTreeSet<u64> = queues.all_keys().chain(moved).collect();
         (keys.len() <= HANDOVER_KEYS_MAX).then_some(keys)

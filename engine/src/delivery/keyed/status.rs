@@ -211,9 +211,11 @@ impl KeyedStatus {
             "later messages with that key wait for it"
         };
         let cause = match (queues.blockage(), parking.refusal()) {
+            (Some(QueueBlockage::Order), _) if queues.is_fenced() => {
+                " (after an edit, the new keys of the waiting messages are unknown)".to_owned()
+            }
             (Some(QueueBlockage::Order), _) => {
-                " (a later message must wait for all earlier ones, or the key was edited)"
-                    .to_owned()
+                " (a later message must wait for all earlier ones)".to_owned()
             }
             (_, Some(refusal)) => format!(" ({refusal})"),
             _ if parking.keys() > 0 => format!(

@@ -41,7 +41,7 @@ impl TicketIssuer {
     ) -> QueuedRecord {
         let ordering = &self.delivery.ordering;
         let era = KeyEra {
-            version: self.edits.of(id.seq),
+            version: self.edits.since(id.seq).next().unwrap_or(0),
             lacks_key: ordering.is_missing(&message),
         };
 

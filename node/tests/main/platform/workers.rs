@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use hermod_testkit::PostgresTestServer;
+use hermod_testkit::{MockHttpAction, MockHttpServer, PostgresTestServer};
 use serde_json::{Value, json};
 
 use super::{TestPlatform, call, post};
@@ -215,6 +215,42 @@ fn i4_queue_of_remote_workers_serves_the_previous_owner_first() {
     for body in bodies {
         assert_eq!(queue::consume(directory.path(), address), body);
     }
+}
+
+#[test]
+fn i13_a_failing_key_is_given_up_after_a_handover_between_remote_workers() {
+    let service = MockHttpServer::start_with(|request| {
+        let is_bad = request.text().contains("bad");
+        MockHttpAction::status(if is_bad { 500 } else { 200 })
+    });
+    let mut bundle = webhook_to_file();
+    bundle["workflow"]["edition"] = 3.into();
+    bundle["workflow"]["buffer"] = json!({"type": "file"});
+    bundle["sources"][0]["config"]["key_field"] = "customer".into();
+    bundle["sinks"][0] = json!({
+        "id": "file", "type": "http", "config": {"url": service.url("/")},
+        "retry": {"interval_max": "200ms"}, "dead_letter_after": "1s",
+    });
+
+    let directory = tempfile::tempdir().unwrap();
+    let platform = TestPlatform::start(directory.path(), &["--mode=api"]);
+    let address = platform.node.address;
+    let _first = start_worker(directory.path(), "w1", &url(address), &[]);
+    platform.start_bundle(&bundle);
+    post_until_accepted(address, r#"{"customer": "a", "note": "bad"}"#);
+
+    let _second = start_worker(directory.path(), "w2", &url(address), &[]);
+    platform.call("POST", "/api/workers/w1/drain", &json!({}));
+    wait_for("the next owner", || {
+        owner(&platform).filter(|owner| owner == "w2")
+    });
+    post_until_accepted(address, r#"{"customer": "a", "note": "later"}"#);
+
+    wait_for("the key's later message", || {
+        post_until_accepted(address, r#"{"customer": "b"}"#);
+        let mut requests = service.seen().into_iter();
+        requests.any(|request| request.text().contains("later"))
+    });
 }
 
 #[test]

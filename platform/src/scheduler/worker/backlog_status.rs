@@ -129,7 +129,7 @@ impl BacklogStatus {
         tokio::select! {
             biased;
             () = self.follow_older(context, workflow, stream) => {}
-            () = former_owners::keep_in_touch(context, workflow, stream, show) => {}
+            () = former_owners::exchange_status(context, workflow, stream, show) => {}
         }
     }
 

@@ -184,7 +184,7 @@ impl EditComparison {
             let outputs = timeout(CHUNK_TIMEOUT, outputs).await.ok().transpose()?;
             Ok(outputs.map(|outputs| RehearsedChunk {
                 last_seq,
-                outputs: outputs.with_barriers(),
+                outputs,
                 elapsed: started.elapsed(),
             }))
         });

@@ -3,7 +3,7 @@
 //! A parked message stays in the queue of its old key. The later edits are rehearsed on its input to find
 //! the keys that they would give it. The queues that share such a key are then served in log order.
 //!
-//! If that is impossible, what accepted it is tried on the later messages instead: see [`Doubt`].
+//! If it has no input, its own steps are rehearsed on the later messages instead.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -20,7 +20,7 @@ use crate::{
         keyed::{edits::KeyEdits, record::BARRIERS},
         reload::{ParkedEvaluator, rehearse_buffered},
     },
-    plan::{LaneKey, UnknownKey},
+    plan::LaneKey,
     primitives::stop::StopReason,
     storage::{parked::ParkedRecord, settled::RecordId},
 };
@@ -35,18 +35,8 @@ pub(super) const REHEARSAL_TIMEOUT: Duration = Duration::from_mins(1);
 pub(super) struct KeyMoves {
     /// For each new key, the parked keys with messages that now have it, and the last such message.
     moved: HashMap<u64, HashMap<u64, u64>>,
-    /// For each doubt, the parked keys with messages that it concerns, and the last such message.
-    opaque: BTreeMap<Doubt, HashMap<u64, u64>>,
-}
-
-/// Why the new keys of parked messages are unknown.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Doubt {
-    /// Those of this version have no input. A later message waits if that version would have given it their key.
-    NoInput(u64),
-    /// They lack the header that an edit reads keys from. They are presumed to keep their keys, and a
-    /// message of that edit waits if it has not kept its own.
-    Header { accepted_by: u64, edit: u64 },
+    /// For each version, the parked keys with messages of it that have no input, and the last such message.
+    opaque: BTreeMap<u64, HashMap<u64, u64>>,
 }
 
 impl KeyMoves {
@@ -66,40 +56,22 @@ impl KeyMoves {
         }
     }
 
-    /// Returns the records that must wait because of a doubt. They are given by sequence number and key.
+    /// Returns the messages that earlier steps would have given an opaque key, and their own have not.
+    /// The records are given by sequence number and key.
     pub(super) async fn disputed(
         &self,
         delivery: &SinkDelivery,
-        edits: &KeyEdits,
         records: &BTreeSet<(u64, u64)>,
     ) -> BTreeSet<u64> {
         let mut disputed = BTreeSet::new();
-        for (doubt, opaque) in &self.opaque {
-            let found = match *doubt {
-                Doubt::NoInput(from) => taken_from(delivery, from, opaque, records).await,
-                Doubt::Header { accepted_by, edit } => {
-                    let mut seqs: Vec<u64> = records.iter().map(|(seq, _)| *seq).collect();
-                    seqs.retain(|seq| edits.of(*seq) == edit);
-                    edits.rekeyed(edits.settings_at(accepted_by), &seqs).await
-                }
-            };
-
+        for (&from, opaque) in &self.opaque {
             // In doubt, all wait. A read also fails if they have stopped waiting, and are delivered.
-            let Some(found) = found else {
+            let Some(found) = taken_from(delivery, from, opaque, records).await else {
                 return records.iter().map(|(seq, _)| *seq).collect();
             };
             disputed.extend(found);
         }
         disputed
-    }
-
-    /// Returns the edits whose messages are presumed to keep their keys, unless there are other doubts.
-    pub(super) fn presumed_edits(&self) -> Option<Vec<u64>> {
-        let edits = self.opaque.keys().map(|doubt| match doubt {
-            Doubt::NoInput(_) => None,
-            Doubt::Header { accepted_by, .. } => Some(*accepted_by),
-        });
-        edits.collect()
     }
 
     pub(super) fn new_keys(&self) -> impl Iterator<Item = u64> {
@@ -120,8 +92,8 @@ impl KeyMoves {
         for (key, old_keys) in other.moved {
             merge_last(self.moved.entry(key).or_default(), old_keys);
         }
-        for (doubt, keys) in other.opaque {
-            merge_last(self.opaque.entry(doubt).or_default(), keys);
+        for (version, keys) in other.opaque {
+            merge_last(self.opaque.entry(version).or_default(), keys);
         }
         self.moved.len() <= MOVES_MAX
     }
@@ -158,7 +130,10 @@ impl KeyMoves {
                     .versions
                     .for_seq(record.seq)
                     .map_or(0, |version| version.from);
-                self.doubt(Doubt::NoInput(from), record);
+                self.opaque
+                    .entry(from)
+                    .or_default()
+                    .insert(record.key, record.seq);
                 is_known &= !is_redefined(evaluator, edits, record)
                     && edits.definition_at(record.seq, false) == edits.definition_at(edit, false);
             }
@@ -166,18 +141,9 @@ impl KeyMoves {
                 continue;
             }
 
-            let rehearsal = edits.rehearse(edit, inputs).await?;
+            let evaluated = edits.rehearse(edit, inputs).await?;
             for record in earlier.iter().filter(|record| record.input.is_some()) {
-                match rehearsal.unknown.get(&record.seq) {
-                    Some(UnknownKey::Header) if delivery.ordering.presumes_keys => {
-                        let accepted_by = edits.of(record.seq);
-                        self.doubt(Doubt::Header { accepted_by, edit }, record);
-                    }
-                    Some(_) => is_known = false,
-                    None => {}
-                }
-
-                let outputs = (rehearsal.outputs.get(&record.seq)).map_or(&[][..], Vec::as_slice);
+                let outputs = evaluated.get(&record.seq).map_or(&[][..], Vec::as_slice);
                 let share = if outputs.len() == record.split.len() && !outputs.is_empty() {
                     record.parts.clone()
                 } else {
@@ -189,11 +155,6 @@ impl KeyMoves {
             }
         }
         Ok(is_known && self.moved.len() <= MOVES_MAX)
-    }
-
-    fn doubt(&mut self, doubt: Doubt, record: &ParkedRecord) {
-        let keys = self.opaque.entry(doubt).or_default();
-        keys.insert(record.key, record.seq);
     }
 
     /// Returns `false` if the message must now precede those of all keys.

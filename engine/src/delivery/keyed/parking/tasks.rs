@@ -151,13 +151,12 @@ impl ParkingTasks {
         };
 
         let delivery = self.delivery.clone();
-        let edits = self.edits.clone();
         let unknown = moves.unknown();
         self.is_busy = true;
         self.running.spawn(async move {
             Ok(ParkingEvent::Checked {
                 until: last + 1,
-                disputed: unknown.disputed(&delivery, &edits, &records).await,
+                disputed: unknown.disputed(&delivery, &records).await,
             })
         });
     }

@@ -107,8 +107,8 @@ impl KeyScheduler {
         started: Instant,
         now: Instant,
     ) {
-        // Without an answer, the cause may be this node's own connection.
-        if failure.class == FailureClass::Refused {
+        // Another node's success says nothing about this one's connection.
+        if failure.class != FailureClass::Unreachable {
             self.adopt_owners_success(now);
         }
         self.last_failure = Some(failure.class);
