@@ -1,7 +1,7 @@
 //! Connector capabilities: what the engine needs to know beyond the
 //! [`ConnectorSpec`](crate::ConnectorSpec).
 
-use crate::{ConnectorSpec, TableEventKind};
+use crate::{ConnectorSpec, GapRemedy, TableEventKind};
 
 /// How a source resumes after an interruption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,8 +45,8 @@ pub struct SourceCapabilities {
     /// Whether the input ends. Event-time windows stay open until the end of a bounded source,
     /// because stored data is often not sorted by time.
     pub boundedness: SourceBoundedness,
-    /// Whether it implements [`open_after_gap`](crate::SourceConnector::open_after_gap).
-    pub recovers_from_gaps: bool,
+    /// The remedies that its [`open_after_gap`](crate::SourceConnector::open_after_gap) follows, best first.
+    pub gap_remedies: &'static [GapRemedy],
 }
 
 /// Maximum size of a transaction that is written as one batch, in bytes. Larger transactions are
@@ -74,14 +74,14 @@ impl SourceCapabilities {
             transactions: false,
             partitions: false,
             boundedness: SourceBoundedness::Unbounded,
-            recovers_from_gaps: false,
+            gap_remedies: &[],
         }
     }
 
-    /// Lets users choose a [`GapRemedy`](crate::GapRemedy) for the source's gaps.
+    /// Lets users choose one of these remedies for the source's gaps.
     #[must_use]
-    pub const fn with_gap_recovery(mut self) -> Self {
-        self.recovers_from_gaps = true;
+    pub const fn with_gap_remedies(mut self, remedies: &'static [GapRemedy]) -> Self {
+        self.gap_remedies = remedies;
         self
     }
 

@@ -11,7 +11,7 @@ use crate::Text;
 pub enum GapRemedy {
     /// It starts at the present, with a snapshot that replaces all that it has captured.
     Snapshot,
-    /// It starts at the present, and the changes in between stay missing.
+    /// It goes on with what it still has, or else at the present. The changes in between stay missing.
     Accept,
 }
 

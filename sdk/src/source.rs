@@ -130,8 +130,8 @@ pub trait SourceConnector: Source + Sized + 'static {
         cx: SourceContext,
     ) -> Result<Self, ConnectorError>;
 
-    /// Opens the source at the present, because it has a gap after `position`. Its first position must not
-    /// wait for a message. See [`SourceCapabilities::with_gap_recovery`].
+    /// Opens the source behind the gap that follows `position`. Its first position must not wait for a
+    /// message, and a later gap must fail as usual. See [`SourceCapabilities::with_gap_remedies`].
     async fn open_after_gap(
         _config: Self::Config,
         _position: Option<Position>,

@@ -455,7 +455,7 @@ fn runtime() -> Vec<ApiRoute> {
         route(post("/api/workflows/{id}/snapshot"), "takeSnapshot", EDITOR, "Starts a new snapshot of a workflow's source tables, while change capture continues. A failed \
          workflow takes it when it is restarted, and so gets past a gap", NO_CONTENT, by!(workflow::source_control::snapshot))
             .body::<SnapshotRequest>().errors(&[409, 422]),
-        route(post("/api/workflows/{id}/accept-gap"), "acceptGap", EDITOR, "Lets a source that has failed with a gap go on at the present, and marks its tables as diverged", NO_CONTENT, by!(workflow::source_control::accept_gap)).errors(&[409]),
+        route(post("/api/workflows/{id}/accept-gap"), "acceptGap", EDITOR, "Lets a source that has failed with a gap go on behind it, and marks any tables as diverged", NO_CONTENT, by!(workflow::source_control::accept_gap)).errors(&[409]),
         route(get("/api/workflows/{id}/tap"), "tapEdge", EDITOR, "Streams a sample of the messages that pass along an edge, at most ten per second, with \
          credentials masked", SuccessResponse::Events(TAP_EVENTS), by!(tap::open))
             .query(&[EDGE, CONTAINS]).errors(&[409, 422, 429]),

@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use hermod_model::operations::SourceOrder;
 use hermod_sdk::{
-    ConnectorError, ErrorKind, SourceCommand, SourceReport, Text, internal::OpenWait,
+    ConnectorError, ErrorKind, GapRemedy, SourceCommand, SourceReport, Text, internal::OpenWait,
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -27,8 +27,8 @@ pub(crate) struct SourceMailbox {
     /// What a user has asked for while the previous run had failed.
     pub(crate) order: OnceLock<SourceOrder>,
     pub(crate) order_followed: CancellationToken,
-    /// The source whose gap has ended this run, if an order can restart it.
-    pub(crate) gap_in: OnceLock<Text>,
+    /// The source whose gap has ended this run, with the remedies that it has.
+    pub(crate) gap_in: OnceLock<(Text, &'static [GapRemedy])>,
     commands: mpsc::Sender<SourceCommandRequest>,
     // Held here until the source reader takes it.
     receiver: Mutex<Option<mpsc::Receiver<SourceCommandRequest>>>,

@@ -121,7 +121,7 @@ enum WorkflowCommand {
     Heal(remedy::SinkRemedyArgs),
     /// Resume a sink without the messages its target lost, or clear a recorded loss
     AcceptLoss(remedy::SinkRemedyArgs),
-    /// Resume a source that failed with a gap, skipping the missing changes. Marks its tables as
+    /// Resume a source that failed with a gap, skipping the missing changes. Marks any tables as
     /// diverged
     AcceptGap(remedy::AcceptGapArgs),
     /// Show each table's phase, rows, lag, last schema change, last verification and divergence

@@ -41,9 +41,9 @@ pub(crate) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
     let faults = workflow.faults();
     source.more.cause = faults.source.map(|fault| fault.latest.cause);
     source.more.workflow_cause = faults.workflow.map(|fault| fault.cause);
-    source.more.gap_in = hermod_engine::internal::gap_in(workflow);
-    if source.more.gap_in.is_some() {
-        source.more.remedies = vec![Remedy::Snapshot, Remedy::AcceptGap];
+    if let Some((id, remedies)) = hermod_engine::internal::gap_in(workflow) {
+        source.more.gap_in = Some(id);
+        source.more.remedies = remedies;
     }
     status.source = Some(source);
     status.sinks = sinks(workflow, &engine_status, faults.sinks);

@@ -8,8 +8,8 @@ use tokio::time::Instant;
 
 use super::deadline::{CALL_TIMEOUT, CLOSE_TIMEOUT, TaskLeakCheck, succeeds, within};
 use crate::{
-    ErrorKind, ErrorPolicy, Message, Position, ReadLimit, ReadOutcome, ResumeMode, Source,
-    SourceBatch, SourceContext, SourceFactory,
+    ErrorKind, ErrorPolicy, GapRemedy, Message, Position, ReadLimit, ReadOutcome, ResumeMode,
+    Source, SourceBatch, SourceContext, SourceFactory,
 };
 
 /// Gives the suite control over a source's external system.
@@ -325,14 +325,40 @@ async fn reports_gap_instead_of_skipping(driver: &mut dyn SourceDriver) {
         return;
     }
     driver.produce(2).await;
-    let error = match within(CALL_TIMEOUT, "`open`", factory.open(position, context())).await {
+    let opening = factory.open(position.clone(), context());
+    let error = match within(CALL_TIMEOUT, "`open`", opening).await {
         Err(error) => error,
         Ok(mut source) => match within(CALL_TIMEOUT, "`read`", source.read(LIMIT)).await {
-            Err(error) => error,
+            Err(error) => {
+                drop(source.close().await);
+                error
+            }
             Ok(read) => panic!("the source skipped expired records: {read:?}"),
         },
     };
     assert!(error.is_gap(), "expected a gap error: {}", error.report());
+
+    if factory.terms().gap_remedies == [GapRemedy::Accept] {
+        reads_what_is_left_after_an_accepted_gap(driver, &*factory, position).await;
+    }
+}
+
+async fn reads_what_is_left_after_an_accepted_gap(
+    driver: &mut dyn SourceDriver,
+    factory: &dyn SourceFactory,
+    position: Option<Position>,
+) {
+    let opening = factory.open_after_gap(position.clone(), context(), GapRemedy::Accept);
+    let source = succeeds(CALL_TIMEOUT, "`open_after_gap`", opening).await;
+    let mut harness = SourceHarness { source, position };
+    harness.read(2, 2).await;
+    let position = harness.position.clone();
+    harness.close().await;
+
+    driver.produce(1).await;
+    let mut harness = SourceHarness::open_at(factory, position).await;
+    harness.read(1, 1).await;
+    harness.close().await;
 }
 
 async fn acknowledgment_does_not_cover_later_messages(driver: &mut dyn SourceDriver) {

@@ -136,7 +136,7 @@ impl WorkflowFacts {
         let source = match self
             .status
             .as_ref()
-            .and_then(ExtendedWorkflowStatus::gap_in)
+            .and_then(|status| status.gap_in(Remedy::Snapshot))
         {
             Some(source) => remedies::skip_gap(source, "reads every row of its tables again"),
             None if self.has_tables() => ActionEffect::of_workflow(

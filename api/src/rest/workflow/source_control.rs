@@ -93,7 +93,7 @@ pub(crate) async fn accept_gap(
 }
 
 fn skip_gap(status: &ExtendedWorkflowStatus, remedy: GapRemedy) -> Option<SourceOrder> {
-    let source = status.gap_in()?.to_owned();
+    let source = status.gap_in(remedy.into())?.to_owned();
     Some(SourceOrder::SkipGap { source, remedy })
 }
 

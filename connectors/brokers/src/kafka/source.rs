@@ -22,9 +22,9 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
-    DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
-    SinkDurability, Source, SourceBatch, SourceCapabilities, SourceConnector, SourceContext,
-    SourceReport, Text,
+    DeliveryGuarantee, ErrorKind, GapRemedy, Message, Position, PreflightFinding, ReadLimit,
+    ReadOutcome, SinkDurability, Source, SourceBatch, SourceCapabilities, SourceConnector,
+    SourceContext, SourceReport, Text,
     internal::{InputLocator, Opaque, OwnOutput},
 };
 use krafka::consumer::Consumer;
@@ -71,6 +71,42 @@ pub struct KafkaSource {
 }
 
 impl KafkaSource {
+    async fn start(
+        config: &KafkaSourceConfig,
+        position: Option<Position>,
+        cx: &SourceContext,
+        accepts_gap: bool,
+    ) -> Result<Self, ConnectorError> {
+        let stored = position.as_ref().map(position::decode).transpose()?;
+        let kafka = config.access().connect().await?;
+        let partitions = KafkaPartitionTracker::new(stored.unwrap_or_default(), config.on_loss);
+        partitions.lock().accepts_gap = accepts_gap;
+        let subscription = KafkaSubscription::open(&kafka, config, &partitions).await?;
+        let partitions = Arc::new(partitions);
+        let member = KafkaGroupMember::new(kafka, config, cx, Arc::clone(&partitions));
+        let consumer = member.join(subscription.topics(), cx).await?;
+        let (sender, receiver) = channel(FETCH_QUEUE_CAPACITY);
+        let (shutdown, shutdown_rx) = watch::channel(false);
+        // A source whose first report is empty is not asked for reports again.
+        let mut initial = SourceReport::default();
+        initial.phase = "joining the consumer group".into();
+        let (report_tx, report) = watch::channel(initial);
+        let mut tasks = JoinSet::new();
+        let poller = KafkaPollTask::new(Arc::clone(&consumer), member, subscription, sender);
+        tasks.spawn(poller.run(shutdown_rx, report_tx));
+        Ok(Self {
+            consumer,
+            fetched: receiver,
+            ready: VecDeque::new(),
+            partitions,
+            generation: cx.generation,
+            position_per_message: false,
+            report,
+            shutdown,
+            tasks,
+        })
+    }
+
     /// Takes buffered records up to the limit. Returns `None` if they all belong to partitions that
     /// are no longer assigned.
     fn take_batch(&mut self, limit: ReadLimit) -> Result<Option<SourceBatch>, ConnectorError> {
@@ -115,6 +151,7 @@ impl KafkaSource {
                 self.ready.pop_front();
             }
         }
+        partitions.accepts_gap &= messages.is_empty();
         drop(partitions);
         let Some(position) = position else {
             return Ok(None);
@@ -201,33 +238,16 @@ impl SourceConnector for KafkaSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let stored = position.as_ref().map(position::decode).transpose()?;
-        let kafka = config.access().connect().await?;
-        let partitions = KafkaPartitionTracker::new(stored.unwrap_or_default(), config.on_loss);
-        let subscription = KafkaSubscription::open(&kafka, &config, &partitions).await?;
-        let partitions = Arc::new(partitions);
-        let member = KafkaGroupMember::new(kafka, &config, &cx, Arc::clone(&partitions));
-        let consumer = member.join(subscription.topics(), &cx).await?;
-        let (sender, receiver) = channel(FETCH_QUEUE_CAPACITY);
-        let (shutdown, shutdown_rx) = watch::channel(false);
-        // A source whose first report is empty is not asked for reports again.
-        let mut initial = SourceReport::default();
-        initial.phase = "joining the consumer group".into();
-        let (report_tx, report) = watch::channel(initial);
-        let mut tasks = JoinSet::new();
-        let poller = KafkaPollTask::new(Arc::clone(&consumer), member, subscription, sender);
-        tasks.spawn(poller.run(shutdown_rx, report_tx));
-        Ok(Self {
-            consumer,
-            fetched: receiver,
-            ready: VecDeque::new(),
-            partitions,
-            generation: cx.generation,
-            position_per_message: false,
-            report,
-            shutdown,
-            tasks,
-        })
+        Self::start(&config, position, &cx, false).await
+    }
+
+    async fn open_after_gap(
+        config: Self::Config,
+        position: Option<Position>,
+        cx: SourceContext,
+        _: GapRemedy,
+    ) -> Result<Self, ConnectorError> {
+        Self::start(&config, position, &cx, true).await
     }
 
     fn input_pattern(config: &Self::Config) -> Option<InputLocator> {
@@ -247,7 +267,9 @@ impl SourceConnector for KafkaSource {
     }
 
     fn terms(_: &Self::Config) -> SourceCapabilities {
-        SourceCapabilities::of(&Self::SPEC).with_partitions()
+        SourceCapabilities::of(&Self::SPEC)
+            .with_partitions()
+            .with_gap_remedies(&[GapRemedy::Accept])
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {

@@ -5,8 +5,7 @@ use hermod_sdk::{ConnectorError, TypedPosition};
 use serde::{Deserialize, Serialize};
 
 /// Hint for users who can tolerate the missing messages.
-const ON_LOSS_HINT: &str =
-    "set the source's `on_loss` to `continue` to resume from the oldest available message";
+const ON_LOSS_HINT: &str = "accept the gap, or set the source's `on_loss` to `continue`, to resume from the oldest available message";
 
 /// A position in a JetStream stream, after the message with the given sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

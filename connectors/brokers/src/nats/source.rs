@@ -15,8 +15,9 @@ use async_nats::jetstream::{
 use async_trait::async_trait;
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
-    DeliveryGuarantee, Message, Position, PreflightFinding, ReadLimit, ReadOutcome, SinkDurability,
-    Source, SourceConnector, SourceContext, SourceReport, Text, internal::InputLocator,
+    DeliveryGuarantee, GapRemedy, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
+    SinkDurability, Source, SourceCapabilities, SourceConnector, SourceContext, SourceReport, Text,
+    internal::InputLocator,
 };
 
 use super::{
@@ -31,6 +32,23 @@ pub(crate) use message::message;
 
 /// Reads a JetStream stream.
 pub struct NatsJetStreamSource(JetStreamReader);
+
+impl NatsJetStreamSource {
+    /// `on_loss` applies until the first message has been read.
+    async fn start(
+        config: &NatsConfig,
+        position: Option<Position>,
+        cx: &SourceContext,
+        on_loss: NatsLossPolicy,
+    ) -> Result<Self, ConnectorError> {
+        let start = position
+            .map(|position| position.decode::<NatsStreamPosition>())
+            .transpose()?;
+        let (connection, _, stream) = open_stream(config).await?;
+        let reader = JetStreamReader::open(connection, stream, config, cx, start, on_loss).await?;
+        Ok(Self(reader))
+    }
+}
 
 /// Connects and looks up the configured stream.
 pub(crate) async fn open_stream(
@@ -96,13 +114,20 @@ impl SourceConnector for NatsJetStreamSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let start = position.map(|position| position.decode::<NatsStreamPosition>());
-        let start = start.transpose()?;
-        let (connection, _, stream) = open_stream(&config).await?;
-        let name = config.consumer_name(&cx);
-        let reader =
-            JetStreamReader::open(connection, stream, &config, name, start, cx.generation).await?;
-        Ok(Self(reader))
+        Self::start(&config, position, &cx, config.on_loss).await
+    }
+
+    async fn open_after_gap(
+        config: Self::Config,
+        position: Option<Position>,
+        cx: SourceContext,
+        _: GapRemedy,
+    ) -> Result<Self, ConnectorError> {
+        Self::start(&config, position, &cx, NatsLossPolicy::Continue).await
+    }
+
+    fn terms(_: &Self::Config) -> SourceCapabilities {
+        SourceCapabilities::of(&Self::SPEC).with_gap_remedies(&[GapRemedy::Accept])
     }
 
     fn input_pattern(config: &Self::Config) -> Option<InputLocator> {

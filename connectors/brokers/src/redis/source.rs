@@ -15,9 +15,9 @@ use std::collections::VecDeque;
 use async_trait::async_trait;
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
-    DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
-    ResumeMode, SinkDurability, Source, SourceBatch, SourceCapabilities, SourceConnector,
-    SourceContext, SourceGauge, SourceReport, Text,
+    DeliveryGuarantee, ErrorKind, GapRemedy, Message, Position, PreflightFinding, ReadLimit,
+    ReadOutcome, ResumeMode, SinkDurability, Source, SourceBatch, SourceCapabilities,
+    SourceConnector, SourceContext, SourceGauge, SourceReport, Text,
 };
 
 use self::{
@@ -314,7 +314,17 @@ impl SourceConnector for RedisStreamSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        open::source(config, position, &cx).await
+        let on_loss = config.on_loss;
+        open::source(config, position, &cx, on_loss).await
+    }
+
+    async fn open_after_gap(
+        config: Self::Config,
+        position: Option<Position>,
+        cx: SourceContext,
+        _: GapRemedy,
+    ) -> Result<Self, ConnectorError> {
+        open::source(config, position, &cx, RedisLossPolicy::Continue).await
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
@@ -324,7 +334,9 @@ impl SourceConnector for RedisStreamSource {
     }
 
     fn terms(config: &Self::Config) -> SourceCapabilities {
-        let capabilities = SourceCapabilities::of(&Self::SPEC).with_partitions();
+        let capabilities = SourceCapabilities::of(&Self::SPEC)
+            .with_partitions()
+            .with_gap_remedies(&[GapRemedy::Accept]);
         match config.group {
             Some(_) => capabilities.resumes(ResumeMode::Redelivers),
             None => capabilities,

@@ -181,7 +181,7 @@ impl SourceConnector for MongodbSource {
     fn terms(config: &Self::Config) -> SourceCapabilities {
         SourceCapabilities::of(&Self::SPEC)
             .bounded(config.snapshot == MongodbSnapshot::Only)
-            .with_gap_recovery()
+            .with_gap_remedies(&[GapRemedy::Snapshot, GapRemedy::Accept])
     }
 
     fn input_pattern(config: &Self::Config) -> Option<InputLocator> {

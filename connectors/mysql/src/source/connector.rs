@@ -177,7 +177,7 @@ impl SourceConnector for MysqlCdcSource {
         }
         SourceCapabilities::of(&Self::SPEC)
             .with_transactions()
-            .with_gap_recovery()
+            .with_gap_remedies(&[GapRemedy::Snapshot, GapRemedy::Accept])
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {

@@ -28,7 +28,9 @@ impl SourceReader {
     /// Prepares for the order that came with this run.
     pub(super) async fn accept_order(&mut self) -> Result<(), StopReason> {
         match self.mailbox.order.get().cloned() {
-            Some(SourceOrder::SkipGap { source, remedy }) if self.can_recover(&source) => {
+            Some(SourceOrder::SkipGap { source, remedy })
+                if self.remedies(&source).contains(&remedy) =>
+            {
                 if remedy == GapRemedy::Accept {
                     self.mark_all(ACCEPTED_REASON).await?;
                 }
@@ -115,18 +117,20 @@ impl SourceReader {
         if gap.is_rollback {
             self.mark_all(ROLLBACK_REASON).await?;
         }
-        if self.can_recover(&source) {
-            self.mailbox.gap_in.get_or_init(|| source);
+        let remedies = self.remedies(&source);
+        if !remedies.is_empty() {
+            self.mailbox.gap_in.get_or_init(|| (source, remedies));
         }
         Ok(false)
     }
 
-    fn can_recover(&self, source: &str) -> bool {
+    fn remedies(&self, source: &str) -> &'static [GapRemedy] {
         let mut sources = self.factory.members();
         sources.push((self.context.source.clone(), self.factory.clone()));
         sources
             .iter()
-            .any(|(id, factory)| **id == *source && factory.terms().recovers_from_gaps)
+            .find(|(id, _)| **id == *source)
+            .map_or(&[], |(_, factory)| factory.terms().gap_remedies)
     }
 
     async fn mark_all(&self, reason: &str) -> Result<(), StopReason> {

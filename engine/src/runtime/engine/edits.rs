@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use hermod_model::{
-    operations::SourceOrder,
+    operations::{Remedy, SourceOrder},
     resources::{EditPlan, EditRequest, SavedSinkOrder},
 };
 use hermod_wal::Log;
@@ -61,13 +61,11 @@ pub async fn source_order_followed(workflow: &Workflow) -> bool {
     }
 }
 
-/// Returns the ID of the source whose gap has failed a workflow, if an order can restart it.
-pub fn gap_in(workflow: &Workflow) -> Option<String> {
-    workflow
-        .source_mailbox()
-        .gap_in
-        .get()
-        .map(ToString::to_string)
+/// Returns the ID and the remedies of the source whose gap has failed a workflow, if it has any.
+pub fn gap_in(workflow: &Workflow) -> Option<(String, Vec<Remedy>)> {
+    let (source, remedies) = workflow.source_mailbox().gap_in.get()?;
+    let remedies = remedies.iter().copied().map(Remedy::from);
+    Some((source.to_string(), remedies.collect()))
 }
 
 /// Has the next start of a workflow leave its orders for later, because it runs an earlier `version`.

@@ -132,13 +132,14 @@ impl ExtendedWorkflowStatus {
         })
     }
 
-    /// Returns the ID of the source whose gap has failed the workflow, if an action can restart it.
-    pub fn gap_in(&self) -> Option<&str> {
+    /// Returns the ID of the source whose gap has failed the workflow, if this remedy can restart it.
+    pub fn gap_in(&self, remedy: super::Remedy) -> Option<&str> {
         let source = self
             .source
             .as_ref()
             .filter(|_| self.state == super::WorkflowState::Failed)?;
-        source.more.gap_in.as_deref()
+        let has_remedy = source.more.remedies.contains(&remedy);
+        source.more.gap_in.as_deref().filter(|_| has_remedy)
     }
 
     /// Returns whether the lag exceeds its limit.

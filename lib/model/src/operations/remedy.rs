@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub enum Remedy {
     /// Starts the source at the present, with a new snapshot of all tables.
     Snapshot,
-    /// Starts the source at the present, and marks the tables as diverged.
+    /// Lets the source go on behind its gap, and marks any tables as diverged.
     AcceptGap,
     /// Delivers again what a sink's target has lost.
     Heal,
@@ -22,6 +22,15 @@ pub enum Remedy {
     /// An action of a later release.
     #[serde(other)]
     Other,
+}
+
+impl From<GapRemedy> for Remedy {
+    fn from(remedy: GapRemedy) -> Self {
+        match remedy {
+            GapRemedy::Snapshot => Self::Snapshot,
+            GapRemedy::Accept => Self::AcceptGap,
+        }
+    }
 }
 
 /// What a user has asked of a failed workflow's source, for its next start.

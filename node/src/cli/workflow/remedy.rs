@@ -58,7 +58,7 @@ impl AcceptGapArgs {
         client.post(&["workflows", id, "accept-gap"])?;
         client_args.print(&json!({"id": id, "requested": true}), |_| {
             output::line(format!(
-                "the workflow goes on within seconds; see `hermod workflow tables {id}`"
+                "the workflow goes on within seconds; see `hermod workflow status {id}`"
             ));
         });
         Ok(())
@@ -142,10 +142,13 @@ impl UnblockArgs {
 
 /// Prints the commands that end the failure of a workflow's source, for `workflow status`.
 pub(super) fn print_for_source(workflow: &str, remedies: &[Remedy]) {
+    if !remedies.is_empty() {
+        output::line("");
+    }
     for remedy in remedies {
         match remedy {
             Remedy::Snapshot => output::line(format!(
-                "\nto copy all tables again: hermod workflow snapshot {workflow}"
+                "to copy all tables again: hermod workflow snapshot {workflow}"
             )),
             Remedy::AcceptGap => output::line(format!(
                 "to go on without the missing changes: hermod workflow accept-gap {workflow}"

@@ -1,8 +1,8 @@
-//! MySQL and MongoDB sources that have a gap, and the ways out.
+//! MySQL, MongoDB and Redis sources that have a gap, and the ways out.
 
 use bson::doc;
 use hermod_testkit::{
-    DatabaseServer as _, MariaDbTestServer, MongodbTestServer, PostgresTestServer,
+    DatabaseServer as _, MariaDbTestServer, MongodbTestServer, PostgresTestServer, RedisTestServer,
 };
 use serde_json::{Value, json};
 
@@ -88,4 +88,52 @@ fn i17_mongodb_source_gets_past_a_rebuilt_deployment() {
             source["config"]["host"] = server.borrow().address().into();
         });
     });
+}
+
+#[test]
+fn i17_brokers_gap_is_accepted_once() {
+    let server = RedisTestServer::start();
+    let service = hermod_testkit::MockHttpServer::start();
+    let add = |entry: &str| server.cli(&["XADD", "orders", "MAXLEN", "1", "*", "data", entry]);
+    let expect = |entries: &[&str]| {
+        wait_for("delivery", || {
+            let requests = service.seen().into_iter();
+            requests
+                .map(|request| request.text())
+                .eq(entries.iter().copied())
+        });
+    };
+    add("1");
+    let source = json!({"addr": server.address(), "stream": "orders", "payload_field": "data"});
+    let sink = json!({"url": service.url("/")});
+    let mut site = Site::start(&bundle(&("redis", source), &("http", sink)));
+    expect(&["1"]);
+
+    site.platform.stop_workflow("copy");
+    add("2");
+    server.cli(&["XTRIM", "orders", "MAXLEN", "0"]);
+    site.platform
+        .call("POST", "/api/workflows/copy/start", &json!({}));
+    site.wait_for_status("/source/remedies", &json!(["accept_gap"]));
+    assert!(!site.run("workflow snapshot copy").status.success());
+
+    // The decision lasts although no message has followed it.
+    let preview = site.follow("accept-gap");
+    assert!(preview.contains("oldest message"), "{preview}");
+    site.wait_for_status("/health", &"running".into());
+    site.platform.stop_workflow("copy");
+    site.restart();
+    site.platform
+        .call("POST", "/api/workflows/copy/start", &json!({}));
+    add("3");
+    expect(&["1", "3"]);
+
+    site.platform.stop_workflow("copy");
+    add("4");
+    add("5");
+    site.platform
+        .call("POST", "/api/workflows/copy/start", &json!({}));
+    site.wait_for_status("/source/remedies", &json!(["accept_gap"]));
+    site.follow("accept-gap");
+    expect(&["1", "3", "5"]);
 }

@@ -11,15 +11,26 @@ use crate::{
 };
 
 pub(super) fn accept_gap(status: Option<&ExtendedWorkflowStatus>) -> ActionPreview {
-    let Some(source) = status.and_then(ExtendedWorkflowStatus::gap_in) else {
+    let gap_in = |remedy: Remedy| status?.gap_in(remedy);
+    let Some(source) = gap_in(Remedy::AcceptGap) else {
         return ActionPreview::refused(
             "The workflow has not failed because of a gap that can be accepted.",
         );
     };
+
+    // Only a database can take a snapshot.
+    let skip = match gap_in(Remedy::Snapshot) {
+        Some(_) => skip_gap(source, "takes no snapshot"),
+        None => ActionEffect::of_workflow(format!(
+            "Source `{source}` goes on with the oldest message that it still has. The missing ones are never \
+             delivered. A later gap stops the workflow again."
+        ))
+        .destructive(),
+    };
     ActionPreview::of([
-        skip_gap(source, "takes no snapshot"),
+        skip,
         ActionEffect::of_workflow(
-            "The tables are marked as diverged, until a snapshot or a repair has replaced their rows.",
+            "Any tables are marked as diverged, until a snapshot or a repair has replaced their rows.",
         ),
     ])
 }

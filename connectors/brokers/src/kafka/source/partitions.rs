@@ -66,6 +66,8 @@ pub(crate) struct PartitionTrackerState {
     /// Description of the most recent data loss.
     last_loss: Option<String>,
     is_closing: bool,
+    /// Whether a user has accepted a loss, and no record has been read since.
+    pub(crate) accepts_gap: bool,
 }
 
 impl PartitionTrackerState {
@@ -162,8 +164,8 @@ impl KafkaPartitionTracker {
 
     /// Reports data loss, either as an error that stops the workflow or as a warning.
     pub(crate) fn report_loss(&self, description: String) -> Result<(), ConnectorError> {
-        if self.on_loss == KafkaLossPolicy::Stop {
-            let hint = "set `on_loss` to `continue` to resume from the oldest available record";
+        if self.on_loss == KafkaLossPolicy::Stop && !self.lock().accepts_gap {
+            let hint = "accept the gap, or set `on_loss` to `continue`, to resume from the oldest available record";
             return Err(ConnectorError::gap(description).with_remedy(hint));
         }
         tracing::warn!("{description}");

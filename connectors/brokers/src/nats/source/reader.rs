@@ -13,7 +13,8 @@ use async_nats::{
 use bytes::Bytes;
 use futures_util::{FutureExt as _, StreamExt as _};
 use hermod_sdk::{
-    ConnectorError, ErrorKind, Message, Position, ReadLimit, SourceBatch, SourceGauge, SourceReport,
+    ConnectorError, ErrorKind, Message, Position, ReadLimit, SourceBatch, SourceContext,
+    SourceGauge, SourceReport,
 };
 
 use super::{
@@ -41,6 +42,8 @@ pub(crate) struct JetStreamReader {
     generation: u64,
     pub(crate) position_per_message: bool,
     config: NatsConfig,
+    /// Differs from the configured one after an accepted gap, which can grow until a message is read.
+    on_loss: NatsLossPolicy,
     /// Whether a gap in the sequence numbers can indicate data loss.
     detects_gaps: bool,
     /// The last message that was read or filtered out.
@@ -75,14 +78,15 @@ impl JetStreamReader {
         connection: NatsConnection,
         stream: Stream<Info>,
         config: &NatsConfig,
-        name: String,
+        cx: &SourceContext,
         position: Option<NatsStreamPosition>,
-        generation: u64,
+        on_loss: NatsLossPolicy,
     ) -> Result<Self, ConnectorError> {
+        let name = config.consumer_name(cx);
         let info = stream.cached_info();
         let is_new = position.is_none() && config.start == NatsStart::New;
         let cursor = match position {
-            Some(cursor) => resume_position(cursor, info, config.on_loss)?,
+            Some(cursor) => resume_position(cursor, info, on_loss)?,
             None if is_new => NatsStreamPosition::new(info, info.state.last_sequence),
             None => NatsStreamPosition::new(info, 0),
         };
@@ -106,8 +110,9 @@ impl JetStreamReader {
         Ok(Self {
             consumer_name: name,
             messages,
-            generation,
+            generation: cx.generation,
             position_per_message: true,
+            on_loss,
             config: config.clone(),
             detects_gaps: filter.is_none() && position::removes_oldest_only(info),
             cursor,
@@ -117,7 +122,7 @@ impl JetStreamReader {
             deferred_error: None,
             // Otherwise, a restart before the first message would skip everything published in
             // between.
-            emit_position: is_new,
+            emit_position: is_new || on_loss != config.on_loss,
             pending_acks: VecDeque::new(),
             num_pending: 0,
             connection,
@@ -142,6 +147,7 @@ impl JetStreamReader {
         }
         self.emit_position = false;
         self.check_gap().await?;
+        self.on_loss = self.config.on_loss;
         let (mut messages, mut bytes) = (Vec::new(), 0);
         while let Some(received) = self.lookahead.take() {
             bytes += received.message.size();
@@ -316,7 +322,7 @@ impl JetStreamReader {
                 .cached_info()
                 .clone(),
         };
-        self.cursor = resume_position(self.cursor, &info, self.config.on_loss)?;
+        self.cursor = resume_position(self.cursor, &info, self.on_loss)?;
         if let Some(next) = &self.lookahead {
             self.cursor.sequence = next.sequence - 1;
         }

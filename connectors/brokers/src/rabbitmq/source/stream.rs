@@ -8,8 +8,9 @@ mod seek;
 use async_trait::async_trait;
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
-    DeliveryGuarantee, ErrorCause, ErrorKind, Message, Position, PreflightFinding, ReadLimit,
-    ReadOutcome, SinkDurability, Source, SourceConnector, SourceContext, SourceReport,
+    DeliveryGuarantee, ErrorCause, ErrorKind, GapRemedy, Message, Position, PreflightFinding,
+    ReadLimit, ReadOutcome, SinkDurability, Source, SourceCapabilities, SourceConnector,
+    SourceContext, SourceReport,
 };
 
 use crate::rabbitmq::{client::AmqpClient, preflight, target};
@@ -68,9 +69,30 @@ impl SourceConnector for RabbitmqStreamSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let stored = position.map(|position| position.decode::<RabbitmqStreamPosition>());
-        let reader = RabbitmqStreamReader::open(config, stored.transpose()?, cx.generation).await?;
-        Ok(Self(reader))
+        let on_loss = config.on_loss;
+        RabbitmqStreamReader::open(config, position, cx.generation, on_loss)
+            .await
+            .map(Self)
+    }
+
+    async fn open_after_gap(
+        config: Self::Config,
+        position: Option<Position>,
+        cx: SourceContext,
+        _: GapRemedy,
+    ) -> Result<Self, ConnectorError> {
+        RabbitmqStreamReader::open(
+            config,
+            position,
+            cx.generation,
+            RabbitmqLossPolicy::Continue,
+        )
+        .await
+        .map(Self)
+    }
+
+    fn terms(_: &Self::Config) -> SourceCapabilities {
+        SourceCapabilities::of(&Self::SPEC).with_gap_remedies(&[GapRemedy::Accept])
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -95,7 +95,7 @@ pub(crate) fn handle_loss(
 ) -> Result<String, ConnectorError> {
     match on_loss {
         RedisLossPolicy::Stop => {
-            let hint = "set `on_loss` to `continue` to resume with the remaining entries";
+            let hint = "accept the gap, or set `on_loss` to `continue`, to resume with the remaining entries";
             Err(ConnectorError::gap(loss).with_remedy(hint))
         }
         RedisLossPolicy::Continue => {

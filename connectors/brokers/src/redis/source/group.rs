@@ -38,6 +38,8 @@ pub(crate) struct GroupStreamState {
     /// Cursor for claiming abandoned entries. `None` between claim rounds.
     claim_cursor: Option<RedisEntryId>,
     losses: GroupLossDetector,
+    /// Differs from the group's after an accepted gap, until the stream has had a new entry.
+    on_loss: RedisLossPolicy,
 }
 
 /// The state needed to fetch entries as a group member.
@@ -56,12 +58,18 @@ pub(crate) struct RedisGroupConsumer {
 }
 
 impl RedisGroupConsumer {
-    pub(crate) fn new(name: String, consumer: String, config: &RedisSourceConfig) -> Self {
+    pub(crate) fn new(
+        name: String,
+        consumer: String,
+        config: &RedisSourceConfig,
+        on_loss: RedisLossPolicy,
+    ) -> Self {
         let stream_state = |stream| GroupStreamState {
             stream,
             pending_cursor: Some(RedisEntryId::ZERO),
             claim_cursor: None,
             losses: GroupLossDetector::default(),
+            on_loss,
         };
         Self {
             name,
@@ -107,7 +115,9 @@ impl RedisGroupConsumer {
             .map_err(|error_reply| error_reply.to_error("reading"))?;
         let mut fetched = FetchedRedisEntries::new();
         for (name, entry_list) in parse_xread_reply(reply)? {
-            fetched.push((self.stream_index(&name)?, entry_list.entries));
+            let index = self.stream_index(&name)?;
+            self.streams[index].on_loss = self.on_loss;
+            fetched.push((index, entry_list.entries));
         }
         Ok((self, fetched))
     }
@@ -129,7 +139,7 @@ impl RedisGroupConsumer {
                 && let Some(loss) = state.losses.detect(&state.stream, &info, progress)
                 && self.last_loss.as_ref() != Some(&loss)
             {
-                self.last_loss = Some(handle_loss(loss, self.on_loss)?);
+                self.last_loss = Some(handle_loss(loss, state.on_loss)?);
             }
         }
         Ok(())

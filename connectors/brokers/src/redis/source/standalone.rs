@@ -21,6 +21,8 @@ use crate::redis::{
 pub(crate) struct RedisStandaloneReader {
     pub(crate) cursors: Vec<RedisStreamCursor>,
     pub(crate) on_loss: RedisLossPolicy,
+    /// Replaces that once entries have been read. It differs after an accepted gap.
+    pub(crate) on_later_loss: RedisLossPolicy,
     /// Number of unread entries on the server, if known.
     pub(crate) backlog: Option<u64>,
     /// Description of the most recent loss.
@@ -37,6 +39,7 @@ impl RedisStandaloneReader {
         loop {
             let fetched = self.read_and_verify(&connection, count).await?;
             if !fetched.is_empty() {
+                self.on_loss = self.on_later_loss;
                 return Ok((self, fetched));
             }
             let command = self.command(count, true);
@@ -47,6 +50,7 @@ impl RedisStandaloneReader {
             let reply = reply.map_err(|error_reply| error_reply.to_error("reading"))?;
             let fetched = self.parse_entries(reply)?;
             if !fetched.is_empty() {
+                self.on_loss = self.on_later_loss;
                 return Ok((self, fetched));
             }
         }
@@ -81,7 +85,7 @@ impl RedisStandaloneReader {
 
     /// Reads the available entries and the state of the streams in one transaction, so that nothing
     /// can be trimmed in between.
-    async fn read_and_verify(
+    pub(crate) async fn read_and_verify(
         &mut self,
         connection: &RedisConnection,
         count: usize,

@@ -184,7 +184,7 @@ impl SourceConnector for PostgresCdcSource {
         }
         SourceCapabilities::of(&Self::SPEC)
             .with_transactions()
-            .with_gap_recovery()
+            .with_gap_remedies(&[GapRemedy::Snapshot, GapRemedy::Accept])
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {

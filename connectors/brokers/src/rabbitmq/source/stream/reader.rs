@@ -9,6 +9,7 @@ use hermod_sdk::{
 use tokio::time::{Instant, sleep_until};
 
 use super::{
+    RabbitmqLossPolicy,
     config::{RabbitmqStartFrom, RabbitmqStreamConfig},
     position::{FingerprintHistory, RabbitmqStreamPosition, StreamFingerprint, StreamPositionKind},
     seek::{RabbitmqStreamSeeker, StreamSeekResult, delivery_fingerprint, initial_position},
@@ -86,11 +87,16 @@ async fn seek_stream(
 }
 
 impl RabbitmqStreamReader {
+    /// `on_loss` applies to a gap at the start.
     pub(crate) async fn open(
         config: RabbitmqStreamConfig,
-        stream_position: Option<RabbitmqStreamPosition>,
+        position: Option<Position>,
         generation: u64,
+        on_loss: RabbitmqLossPolicy,
     ) -> Result<Self, ConnectorError> {
+        let stream_position = position
+            .map(|position| position.decode::<RabbitmqStreamPosition>())
+            .transpose()?;
         let connection = Arc::new(AmqpClient::open(&config.access).await?);
         if target::find(&connection, &config.stream()?)
             .await?
@@ -103,11 +109,17 @@ impl RabbitmqStreamReader {
         let stream_position = stored.or_else(|| initial_position(config.start));
         let start = seek_stream(
             Arc::clone(&connection),
-            config.clone(),
+            RabbitmqStreamConfig {
+                on_loss,
+                ..config.clone()
+            },
             stream_position.clone(),
             false,
         )
         .await?;
+
+        // After a loss, the stream has a message whose position follows at once.
+        let has_no_gap_after_all = on_loss != config.on_loss && start.next.is_some();
         Ok(Self {
             connection,
             config,
@@ -115,7 +127,7 @@ impl RabbitmqStreamReader {
             generation,
             position_per_message: true,
             // I2: store the starting point of `new` now, however late the first message arrives.
-            emit_initial_position: is_new,
+            emit_initial_position: is_new || has_no_gap_after_all,
             history: FingerprintHistory::from_position(stream_position.as_ref()),
             stream_position,
             next_offset: start.next,

@@ -243,7 +243,7 @@ impl RabbitmqStreamSeeker<'_> {
     fn handle_loss(&self, description: String) -> Result<String, ConnectorError> {
         match self.config.on_loss {
             RabbitmqLossPolicy::Stop => {
-                let hint = "set `on_loss` to `continue` to resume with the remaining messages";
+                let hint = "accept the gap, or set `on_loss` to `continue`, to resume with the remaining messages";
                 Err(ConnectorError::gap(description).with_remedy(hint))
             }
             RabbitmqLossPolicy::Continue => {
