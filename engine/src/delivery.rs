@@ -100,7 +100,7 @@ pub(crate) use consumer::FeedConsumer;
 pub(crate) use flow::FlowControl;
 pub use flow::ServiceEvidence;
 pub(crate) use healing::HealingSetup;
-pub(crate) use keyed::KeyedSetup;
+pub(crate) use keyed::{BufferAccess, KeyedSetup};
 pub(crate) use read_ahead::FeedReadAhead;
 pub use reauthenticating::OBJECT_SINK_KIND;
 pub(crate) use shutdown::SinkShutdown;

@@ -96,8 +96,7 @@ pub(crate) struct KeyedSetup {
     pub(crate) key_history: KeyHistory,
     pub(crate) lot: Option<ParkingLot>,
     pub(crate) attempts: StoredAttempts,
-    /// Whether the buffer is a log on this node, from which messages can be loaded again and parked.
-    pub(crate) may_reread: bool,
+    pub(crate) access: BufferAccess,
     pub(crate) gates: FormatGates,
     pub(crate) limits: EngineLimits,
     pub(crate) isolates_keys: bool,
@@ -106,6 +105,17 @@ pub(crate) struct KeyedSetup {
     pub(crate) failures: mpsc::Sender<(&'static str, StopReason)>,
     /// Whether the source stops sending while too many of its messages are undelivered.
     pub(crate) source_awaits_delivery: bool,
+}
+
+/// What a sink can do with the messages that wait in its buffer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum BufferAccess {
+    /// A ring has them in memory anyway.
+    ReadOnce,
+    /// A remote buffer is freed only from its start, so parking would free none of it.
+    Reread,
+    /// They can be loaded again, and parked.
+    Park,
 }
 
 /// Writes one sink per key.
@@ -185,7 +195,7 @@ impl KeyedDelivery {
             delivery.clone(),
             mem::take(&mut setup.key_history),
         ));
-        let gates = setup.may_reread.then(|| setup.gates.clone());
+        let gates = (setup.access == BufferAccess::Park).then(|| setup.gates.clone());
 
         Self {
             scheduler: KeyScheduler::new(scheduling, delivery.flow.clone(), clocks, Instant::now()),
@@ -321,7 +331,7 @@ impl KeyedDelivery {
     /// I9: in an outage, the work that the dispatcher has queued is taken too, and becomes references.
     fn absorbs_work(&self, now: Instant) -> bool {
         self.scheduler.failing_for(now) >= ABSORB_DELAY
-            && self.setup.may_reread
+            && self.setup.access != BufferAccess::ReadOnce
             && matches!(self.input, FeedState::Open)
             && self.absorbed <= SINK_QUEUE_CAPACITY
     }
@@ -447,13 +457,15 @@ impl KeyedDelivery {
         // Only the first look at a message adapts a table event, or marks a late replay.
         let is_adapted = message.table_event().is_some()
             || message.metadata.get(MessageMetadata::OVERTAKEN).is_some();
-        let reload =
-            if self.setup.may_reread && is_reproducible && parts <= RELOAD_PARTS_MAX && !is_adapted
-            {
-                Reload::Always
-            } else {
-                Reload::OnceParked
-            };
+        let reload = if self.setup.access != BufferAccess::ReadOnce
+            && is_reproducible
+            && parts <= RELOAD_PARTS_MAX
+            && !is_adapted
+        {
+            Reload::Always
+        } else {
+            Reload::OnceParked
+        };
         self.issuer.issue(id, key, message, reload, arrived)
     }
 

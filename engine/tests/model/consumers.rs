@@ -638,3 +638,22 @@ fn i8_consumers_can_empty_a_queue_that_has_filled_the_disk() {
         }
     });
 }
+
+#[test]
+fn i13_postponed_messages_that_cannot_be_loaded_again_exceed_the_cache() {
+    let mut scenario = scenario(200, 200, |_| {});
+    super::edits::set_steps(&mut scenario, &[".at = now()"]);
+    scenario.limits.window_records = 8;
+    scenario.limits.parked_keys = 2;
+    scenario.plan.sinks[0].delivery.batch.messages = 1;
+    scenario.run(async |workflow| {
+        let held = receive_exactly(workflow, 200).await;
+        update_all(workflow, &held, Some(Duration::ZERO)).await;
+
+        let bodies = |mut messages: Vec<ReceivedMessage>| {
+            messages.sort_by_key(|message| message.seq);
+            Vec::from_iter(messages.into_iter().map(|message| message.body))
+        };
+        assert_eq!(bodies(receive_exactly(workflow, 200).await), bodies(held));
+    });
+}

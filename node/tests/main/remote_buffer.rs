@@ -123,6 +123,40 @@ fn i9_postponed_message_survives_the_compaction_of_a_remote_buffer() {
 }
 
 #[test]
+fn i13_postponed_messages_of_a_remote_buffer_leave_memory() {
+    let server = NatsTestServer::start();
+    let mut document = document(&server);
+    document["sources"][0]["config"]["key_field"] = "key".into();
+    let config = json!({"name": "orders", "secret": queue::SECRET});
+    document["sinks"][0] = json!({"id": "file", "type": "queue", "config": config});
+    let directory = directory_with(&document);
+    let node = NodeProcess::run(directory.path(), "w.json");
+    let call = |action: &str, input: Value| {
+        queue::call_at(node.address, "/", queue::SECRET, action, input).json()
+    };
+    let receive = || {
+        let options = json!({"WaitTimeSeconds": 20, "VisibilityTimeout": 3600});
+        call("ReceiveMessage", options)["Messages"][0].take()
+    };
+
+    // They are more than the 16 MiB that a sink keeps in memory.
+    let body = |key: usize| json!({"key": key, "text": "x".repeat(1_000_000)}).to_string();
+    let postponed = Vec::from_iter((0..20).map(|key| {
+        assert_eq!(
+            post(node.address, "orders", body(key).as_bytes()).status,
+            200
+        );
+        let mut message = receive();
+        assert!(message["Body"] == body(key), "message {key} is missing");
+        message["ReceiptHandle"].take()
+    }));
+
+    let release = json!({"ReceiptHandle": postponed[0], "VisibilityTimeout": 0});
+    call("ChangeMessageVisibility", release);
+    assert!(receive()["Body"] == body(0), "message 0 has changed");
+}
+
+#[test]
 fn remote_buffer_outage_delays_response_without_data_loss() {
     let mut server = NatsTestServer::start();
     let directory = directory_with(&document(&server));

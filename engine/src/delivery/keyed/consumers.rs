@@ -146,8 +146,9 @@ impl ConsumerQueue {
 
     /// Does everything that is due.
     async fn advance(&mut self, now: Instant) -> Result<(), StopReason> {
+        let may_park = self.keyed.parking.has_room();
         let queues = self.keyed.scheduler.queues_mut();
-        queues.resize_beyond(self.attempts.len());
+        queues.resize_beyond(self.attempts.len(), may_park);
         self.keyed.load().await?;
         self.skip_requested().await?;
         self.edit.advance(&mut self.keyed).await?;

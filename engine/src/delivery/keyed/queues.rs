@@ -30,6 +30,9 @@ const STALLED_RECORDS_MIN: usize = 4;
 const RUN_RECORDS_MIN: usize = 16;
 const RUN_KEYS_MAX: usize = 16;
 
+/// I9: a queue that cannot park keeps up to this many times its cache of messages that cannot be loaded again.
+const SPARE_FACTOR: usize = 64;
+
 /// What keeps the next record out of the queues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum QueueBlockage {
@@ -81,7 +84,10 @@ pub(super) struct KeyedQueues {
     /// The records that are not parked, and those of them whose messages are cached.
     unparked: Tally,
     cached: Tally,
-    /// Their limits, unless memory is short or the sink is failing.
+    /// The cached ones that cannot be loaded again, and up to which size they do not count.
+    pinned: Tally,
+    spare_bytes: usize,
+    /// The limits, unless memory is short or the sink is failing.
     usual_lookahead: usize,
     usual_cache: Tally,
     unparked_max: Tally,
@@ -140,6 +146,8 @@ impl KeyedQueues {
             held_keys: 0,
             unparked: Tally::default(),
             cached: Tally::default(),
+            pinned: Tally::default(),
+            spare_bytes: 0,
             usual_lookahead: limits.lookahead_records,
             usual_cache: cache,
             unparked_max: cache,
@@ -166,8 +174,14 @@ impl KeyedQueues {
     }
 
     /// Like [`Self::resize`], for a queue whose consumers hold some records. It looks past those.
-    pub(super) fn resize_beyond(&mut self, held_records: usize) {
+    pub(super) fn resize_beyond(&mut self, held_records: usize, may_park: bool) {
         self.exempt = held_records;
+        // I13: messages that can neither leave memory nor be parked must not hide all other keys.
+        self.spare_bytes = if self.ready.is_empty() && !may_park {
+            MemoryBudget::share(self.usual_cache.bytes.saturating_mul(SPARE_FACTOR))
+        } else {
+            0
+        };
         self.resize(false);
     }
 
@@ -474,10 +488,18 @@ impl KeyedQueues {
             Some(QueueBlockage::Check)
         } else {
             // The parts of a message are in memory anyway, and are better parked together.
-            let is_full =
-                self.unparked.reaches(self.unparked_max) || self.cached.reaches(self.cached_max);
+            let is_full = self.unparked.reaches(self.unparked_max) || self.is_cache_full();
             (is_full && next.id.part == 0).then_some(QueueBlockage::Capacity)
         }
+    }
+
+    fn is_cache_full(&self) -> bool {
+        let mut counted = self.cached;
+        if self.pinned.bytes < self.spare_bytes {
+            counted.records -= self.pinned.records;
+            counted.bytes -= self.pinned.bytes;
+        }
+        counted.reaches(self.cached_max)
     }
 
     /// Returns whether records of other keys wait for nothing but this one's, and no limit is the cause.
@@ -504,6 +526,9 @@ impl KeyedQueues {
             self.unparked.add(&record.ticket);
             if record.ticket.is_cached {
                 self.cached.add(&record.ticket);
+            }
+            if record.ticket.is_pinned() {
+                self.pinned.add(&record.ticket);
             }
             self.update(record.ticket.key, |queue| match &mut queue.tail {
                 Some(tail) => tail.push(record),

@@ -73,6 +73,13 @@ pub(super) struct KeyEra {
     pub(super) lacks_key: bool,
 }
 
+impl RecordTicket {
+    /// Returns whether its message is cached, and cannot be dropped.
+    pub(super) fn is_pinned(&self) -> bool {
+        self.is_cached && self.reload != Reload::Always
+    }
+}
+
 impl QueuedRecord {
     pub(super) fn message(&self) -> Option<&Message> {
         match &self.body {

@@ -11,7 +11,8 @@ use tokio::sync::{mpsc, watch};
 use super::{Pipeline, PipelineShared};
 use crate::{
     delivery::{
-        self, FeedConsumer, FeedReadAhead, HealingSetup, KeyedSetup, SinkDelivery, SinkShutdown,
+        self, BufferAccess, FeedConsumer, FeedReadAhead, HealingSetup, KeyedSetup, SinkDelivery,
+        SinkShutdown,
         dispatcher::{
             ChunkEvaluator, ChunkPrefetcher, Dispatcher, DispatcherMembership, ParallelEvaluator,
             SINK_QUEUE_CAPACITY, SinkFeed,
@@ -129,7 +130,13 @@ impl Pipeline {
         failure_tx: &mpsc::Sender<(&'static str, StopReason)>,
     ) -> KeyedSetup {
         let plan = &self.shared.plan;
-        let is_local = !plan.options.buffer_location.is_remote();
+        let access = if self.shared.buffer.ring().is_some() {
+            BufferAccess::ReadOnce
+        } else if plan.options.buffer_location.is_remote() {
+            BufferAccess::Reread
+        } else {
+            BufferAccess::Park
+        };
         let redelivers = self
             .source
             .as_ref()
@@ -146,7 +153,7 @@ impl Pipeline {
                 .lock()
                 .get_mut(index)
                 .map_or_default(mem::take),
-            may_reread: is_local && self.shared.buffer.ring().is_none(),
+            access,
             gates: self.gates.clone(),
             limits: self.shared.limits,
             isolates_keys: plan.options.isolates_keys,

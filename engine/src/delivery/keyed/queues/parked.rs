@@ -85,6 +85,9 @@ impl KeyedQueues {
         if ticket.is_cached {
             self.cached.remove(ticket);
         }
+        if ticket.is_pinned() {
+            self.pinned.remove(ticket);
+        }
     }
 
     pub(in crate::delivery::keyed) fn push_loaded(&mut self, record: QueuedRecord) {
