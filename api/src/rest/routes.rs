@@ -57,10 +57,10 @@ use crate::{
     platform::{
         BufferGroupStatus, BufferedMessagePage, BufferedMessageView, ClusterStatus,
         ConnectorDescriptor, ConnectorDirection, DatabaseChange, DeadLetterActionResult,
-        DeadLetterBlockingRequest, DeadLetterReplayRequest, DeadLetterSelection, DiscoveryResponse,
-        EventHistoryResponse, MetricsHistoryResponse, ResendMessagesRequest,
-        ResendMessagesResponse, SkipBacklogRequest, StoreConnectionSettings, TablePage, TapCount,
-        TapEnd, TappedMessage, WaitProgress, WorkflowTraceView,
+        DeadLetterBlockingRequest, DeadLetterKeyRequest, DeadLetterReplayRequest,
+        DeadLetterSelection, DiscoveryResponse, EventHistoryResponse, MetricsHistoryResponse,
+        ResendMessagesRequest, ResendMessagesResponse, SkipBacklogRequest, StoreConnectionSettings,
+        TablePage, TapCount, TapEnd, TappedMessage, WaitProgress, WorkflowTraceView,
         extended::{
             ExtendedConnectionTestResult, ExtendedDeadLetter, ExtendedDeadLetterGroups,
             ExtendedDeadLetterJob, ExtendedDeadLetterPage, ExtendedWorkflowStatus,
@@ -466,6 +466,8 @@ fn runtime() -> Vec<ApiRoute> {
             .body::<SkipBacklogRequest>().errors(&[409]),
         route(post("/api/workflows/{id}/sinks/{sink}/dead-letter"), "deadLetterBlocking", EDITOR, "Sends the message that blocks a sink to the dead-letter queue, so that the later ones are delivered", NO_CONTENT, by!(sink_control::dead_letter))
             .body::<DeadLetterBlockingRequest>().errors(&[409]),
+        route(post("/api/workflows/{id}/sinks/{sink}/dead-letter-key"), "deadLetterKey", EDITOR, "Sends the waiting messages of a failing key to the dead-letter queue", NO_CONTENT, by!(sink_control::dead_letter_key))
+            .body::<DeadLetterKeyRequest>().errors(&[409]),
         route(post("/api/workflows/{id}/sinks/{sink}/heal"), "healTarget", EDITOR, "Delivers again what a sink's target has lost", NO_CONTENT, by!(sink_control::heal))
             .body::<TargetLossRequest>().errors(&[409]),
         route(post("/api/workflows/{id}/sinks/{sink}/accept-loss"), "acceptTargetLoss", EDITOR, "Lets a sink go on without what its target has lost, or clears the mark of such a loss", NO_CONTENT, by!(sink_control::accept_loss))

@@ -23,7 +23,8 @@ use super::{
 use crate::{
     http::problem::HttpProblem,
     platform::{
-        DeadLetterBlockingRequest, PAUSED_SINKS_KEY_PREFIX, SinkControlCommand, SkipBacklogRequest,
+        DeadLetterBlockingRequest, DeadLetterKeyRequest, PAUSED_SINKS_KEY_PREFIX,
+        SinkControlCommand, SkipBacklogRequest,
     },
 };
 
@@ -175,6 +176,8 @@ async fn send_command(
     let audit = match command {
         SinkControlCommand::Skip(until) => audit.with("until", *until),
         SinkControlCommand::DeadLetter(Some(seq)) => audit.with("seq", *seq),
+        // A key is part of a payload.
+        SinkControlCommand::DeadLetterKey(_) => audit.with("extent", "key"),
         _ => audit,
     };
     context.audit_workflow(request.id(), &audit).await?;
@@ -225,6 +228,15 @@ pub(crate) async fn dead_letter(
         &SinkControlCommand::DeadLetter(seq),
     )
     .await
+}
+
+pub(crate) async fn dead_letter_key(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let DeadLetterKeyRequest { key, .. } = request.body()?;
+    let command = SinkControlCommand::DeadLetterKey(key);
+    send_command(&context, &request, AuditKind::SinkDeadLetter, &command).await
 }
 
 pub(crate) async fn heal(

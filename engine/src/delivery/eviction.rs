@@ -1,11 +1,15 @@
 //! Lets an operator send the message that blocks a sink to the dead-letter queue.
 //!
 //! The writer offers the messages of its failing write. Once an operator asks, it bisects them
-//! without backing off, and dead-letters the first that fails by itself.
+//! without backing off, and dead-letters the first that fails by itself. If the operator names a
+//! failing key instead, its waiting messages go along.
 
-use std::{collections::VecDeque, ops::RangeInclusive};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    ops::RangeInclusive,
+};
 
-use crate::primitives::mutex::Mutex;
+use crate::{primitives::mutex::Mutex, storage::settled::RecordId};
 
 /// I9: how many completed requests are remembered.
 const EVICTED_MAX: usize = 1_024;
@@ -19,6 +23,10 @@ struct EvictionState {
     requested: Option<RangeInclusive<u64>>,
     /// Messages with the steps at which they were given up.
     evicted: VecDeque<(u64, usize)>,
+    /// For each failing record, its key as the status shows it, and its queue.
+    failing_keys: BTreeMap<RecordId, (String, u64)>,
+    /// The queues whose messages are given up, each below a sequence number.
+    requested_keys: VecDeque<(u64, u64)>,
 }
 
 impl Eviction {
@@ -53,6 +61,34 @@ impl Eviction {
             .requested
             .as_ref()
             .is_some_and(|seqs| seqs.contains(&seq))
+    }
+
+    pub(super) fn offer_key(&self, id: RecordId, key: String, queue: u64) {
+        self.0.lock().failing_keys.insert(id, (key, queue));
+    }
+
+    pub(super) fn withdraw_key(&self, id: RecordId) {
+        self.0.lock().failing_keys.remove(&id);
+    }
+
+    /// Gives up a key's messages below a sequence number. Returns whether that key is failing.
+    pub(super) fn request_key(&self, key: &str, until: u64) -> bool {
+        let mut state = self.0.lock();
+        let failing = state.failing_keys.values().find(|(text, _)| text == key);
+        let Some(&(_, queue)) = failing else {
+            return false;
+        };
+
+        state.requested_keys.truncate(EVICTED_MAX - 1);
+        state.requested_keys.push_front((queue, until));
+        true
+    }
+
+    /// Returns below which sequence number the messages of a queue are given up.
+    pub(super) fn given_up_until(&self, queue: u64) -> u64 {
+        let state = self.0.lock();
+        let request = state.requested_keys.iter().find(|(key, _)| *key == queue);
+        request.map_or(0, |(_, until)| *until)
     }
 
     pub(super) fn has_evicted(&self, seq: u64, step: usize) -> bool {

@@ -184,6 +184,15 @@ impl FlowControl {
         is_accepted || self.step_eviction.request(seq)
     }
 
+    /// Asks for a key's messages below `until` to be dead-lettered. Returns whether that key is failing.
+    pub(crate) fn evict_key(&self, key: &str, until: u64) -> bool {
+        let is_accepted = self.eviction.request_key(key, until);
+        if is_accepted {
+            self.retry_now();
+        }
+        is_accepted
+    }
+
     /// Makes the batches that probe an unreachable sink small, unless they become dead letters.
     pub(super) fn record_outage(&self) {
         if self.waits_for_recovery {

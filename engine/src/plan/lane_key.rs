@@ -76,11 +76,6 @@ impl LaneKey {
         }
     }
 
-    /// Makes a message stay in order with all others, because its key is not known.
-    pub(crate) fn mark_as_barrier(message: &mut Message) {
-        message.metadata.set(CASCADE_MARK, KEY_CHANGE);
-    }
-
     /// Returns whether the key is read from the payload, which must then be JSON.
     pub(crate) fn is_in_payload(&self) -> bool {
         matches!(self, Self::Payload(_))

@@ -159,6 +159,11 @@ impl RequestPool {
         self.health.record_recovery(now);
     }
 
+    /// Stops the time of all failing messages, because another node may have met an outage.
+    pub(crate) fn suspect_outage(&mut self, now: Instant) {
+        self.health.suspect_outage(now);
+    }
+
     /// Returns how many requests have succeeded.
     pub(crate) fn successes(&self) -> u64 {
         self.health.successes()

@@ -191,6 +191,10 @@ fn i4_a_header_that_a_failing_message_lacks_holds_all_keys_until_it_is_given_up(
 
         scenario.set_option("key_settings", 1);
         scenario.set_option("source_keys", json!({"source": {"header": "header_x"}}));
+        if edition == 3 {
+            // The key is unknown even if the new steps make nothing of the old messages.
+            set_steps(&mut scenario, &["assert!(int!(.n) >= 20)"]);
+        }
         scenario.source.add([by_team(20, "B")]);
         let accepted = scenario.run(async |workflow| {
             sleep(Duration::from_secs(20)).await;

@@ -212,12 +212,10 @@ fn i13_the_next_owner_shows_whether_a_former_one_has_a_failing_key_or_an_outage(
         (3, 0, Answered),
         (3, 12, Answered),
         (3, 99, TimedOut),
-        (3, 0, TimedOut),
-        (3, 12, TimedOut),
         (3, 99, NotSent),
     ];
     for (edition, outage, failure) in table {
-        let is_outage = outage < 40 || failure == NotSent;
+        let is_outage = outage < 40 || failure != Answered;
         let service = KeyedService::new(RequestUnit::Message, 1000);
         let mut scenario = KeyedScenario::new(&service, 0, 4);
         scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
@@ -271,6 +269,58 @@ fn i13_the_next_owner_shows_whether_a_former_one_has_a_failing_key_or_an_outage(
             assert_eq!(of_key, if is_outage { vec![0, 1] } else { vec![1] });
         }));
     }
+}
+
+#[test]
+fn i14_a_former_owners_key_that_times_out_is_given_up_only_while_the_service_works() {
+    let service = KeyedService::new(RequestUnit::Message, 1000);
+    let mut scenario = KeyedScenario::new(&service, 0, 4);
+    scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+    scenario.set_edition(3);
+    scenario.set("dead_letter_after", 200_000);
+    scenario.source.add([keyed(0, "A"), keyed(1, "A")]);
+    let fail_below = |end: usize| service.fail(move |it| (it[0] < end).then_some(TimedOut));
+    fail_below(2);
+
+    let next_dir = tempfile::tempdir().unwrap();
+    let logs = [scenario.dir.path(), next_dir.path()].map(open_log);
+    runtime().block_on(with_ticking_clock(async {
+        let engines = (logs.each_ref()).map(|log| limits::engine(log, scenario.limits));
+        let ownership = MemoryCheckpointStore::default().ownership(1, 1);
+        let first = engines[0].start_owned(scenario.plan.clone(), ownership);
+        let first = first.await.unwrap();
+        for n in 10..30 {
+            scenario.source.add([keyed(n, "B")]);
+            sleep(Duration::from_secs(1)).await;
+        }
+        first.drain(Duration::from_secs(5)).await;
+        service.state().in_flight.clear();
+
+        let former = Arc::new(FormerOwner::new(first));
+        let source = MemorySource::new([keyed(2, "A")]);
+        scenario.plan.source = pull_source(&source);
+        let mut ownership = MemoryCheckpointStore::default().ownership(2, 2);
+        ownership.replica = former.clone();
+        let next = engines[1].start_owned(scenario.plan.clone(), ownership);
+        let next = next.await.unwrap();
+        let orphan = drain_orphan(&engines[0], &scenario, &[]).await;
+        *former.run.lock().unwrap() = orphan.clone();
+
+        // Which messages fail, for how many times ten seconds, and the dead letters by then.
+        let mut numbers = 100..;
+        for (end, rounds, dead_letters) in [(2, 2, 0), (usize::MAX, 40, 0), (2, 8, 0), (2, 70, 2)] {
+            fail_below(end);
+            for n in numbers.by_ref().take(rounds) {
+                source.add([keyed(n, "B")]);
+                sleep(Duration::from_secs(10)).await;
+                for (sink, evidence) in next.service_evidence() {
+                    orphan.add_owners_evidence(&sink, evidence);
+                }
+            }
+            assert_eq!(orphan.status().dead_letters, Some(dead_letters), "{rounds}");
+        }
+        until(&next, || service.state().accepted.contains(&2)).await;
+    }));
 }
 
 #[test]

@@ -328,6 +328,49 @@ fn i13_operator_dead_letters_only_the_blocking_message() {
 }
 
 #[test]
+fn i13_operator_gives_up_the_waiting_messages_of_a_key() {
+    for unit in UNITS {
+        let service = KeyedService::new(unit, 2);
+        let mut scenario = KeyedScenario::new(&service, 0, 4);
+        scenario.set("shard_key", "team");
+        let of_team = |n: usize| super::edits::message(n, ["A", "B"][n % 2]);
+        scenario.source.add((0..600).map(of_team));
+        service.fail(|numbers| numbers.iter().any(|n| n % 2 == 0).then_some(Interrupted));
+
+        let accepted = scenario.run(async |workflow| {
+            until(workflow, || workflow.status().next == 600).await;
+            assert!(!workflow.dead_letter_key("out", "C"));
+            until(workflow, || workflow.dead_letter_key("out", "A")).await;
+            scenario.completion(workflow).await;
+
+            scenario.source.add([of_team(600)]);
+            sleep(Duration::from_secs(10)).await;
+            assert_eq!(workflow.status().dead_letters, Some(300));
+            assert_eq!(workflow.status().buffered, 1);
+        });
+        assert!(accepted.into_iter().eq((1..600).step_by(2)));
+    }
+}
+
+#[test]
+fn i13_healthy_keys_pass_a_long_run_of_failing_ones_before_it_has_been_tried() {
+    let service = KeyedService::new(RequestUnit::Message, 900);
+    let scenario = KeyedScenario::new(&service, 900, 16);
+    service.fail(|numbers| (numbers[0] < 600).then_some(Answered));
+
+    scenario.run(async |workflow| {
+        let started = tokio::time::Instant::now();
+        until(workflow, || service.state().accepted.len() == 300).await;
+        // In simulated time. Probing each of the failing keys takes minutes.
+        assert!(
+            started.elapsed() < Duration::from_secs(20),
+            "{:?}",
+            started.elapsed()
+        );
+    });
+}
+
+#[test]
 fn i14_message_expires_after_the_others_have_ceased() {
     let service = KeyedService::new(RequestUnit::Message, 20);
     let mut scenario = KeyedScenario::new(&service, 200, 4);

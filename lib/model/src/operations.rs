@@ -70,7 +70,8 @@ pub use replica_conflict::ReplicaConflict;
 pub use resend_job::{ResendJob, ResendJobRequest, ResendJobState};
 pub use secret_mismatch::SecretMismatch;
 pub use sink_control::{
-    DeadLetterBlockingRequest, PAUSED_SINKS_KEY_PREFIX, SinkControlCommand, SkipBacklogRequest,
+    DeadLetterBlockingRequest, DeadLetterKeyRequest, PAUSED_SINKS_KEY_PREFIX, SinkControlCommand,
+    SkipBacklogRequest,
 };
 pub use status::StateName;
 pub use status::{

@@ -123,6 +123,12 @@ pub(crate) async fn apply_command(
             };
             return Err(conflict(message));
         }
+        SinkControlCommand::DeadLetterKey(key) if running.dead_letter_key(sink, key) => true,
+        SinkControlCommand::DeadLetterKey(_) => {
+            return Err(conflict(format!(
+                "sink `{sink}` has no failing request with that key"
+            )));
+        }
         SinkControlCommand::DecideLoss(decision, since_ms) => {
             let decided = decide_target_loss(&running, sink, *decision, *since_ms).await;
             return decided.map_err(|error| {

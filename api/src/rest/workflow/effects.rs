@@ -38,6 +38,7 @@ pub(crate) const ACTION: QueryParameter = QueryParameter {
         "heal",
         "accept_loss",
         "unblock",
+        "unblock_key",
     ]),
     summary: "The action",
     is_required: true,
@@ -77,6 +78,7 @@ pub(crate) async fn preview(
         "heal" => remedies::of_sinks(facts.status.as_ref(), Remedy::Heal),
         "accept_loss" => remedies::of_sinks(facts.status.as_ref(), Remedy::AcceptLoss),
         "unblock" => remedies::of_sinks(facts.status.as_ref(), Remedy::Unblock),
+        "unblock_key" => remedies::unblock_key(facts.status.as_ref()),
         "resend" => facts.resend(),
         _ => facts.skip(),
     };

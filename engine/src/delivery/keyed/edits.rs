@@ -20,6 +20,14 @@ pub(super) struct KeyEdits {
     edits: Vec<u64>,
 }
 
+/// What an edit would have made of earlier messages.
+#[derive(Default)]
+pub(super) struct EditRehearsal {
+    pub(super) outputs: StepOutputs,
+    /// The messages whose new key cannot be computed. They must precede those of all keys.
+    pub(super) unknown: BTreeSet<u64>,
+}
+
 impl KeyEdits {
     pub(super) fn new(delivery: Arc<SinkDelivery>, mut history: KeyHistory) -> Self {
         let lanes = &delivery.ordering.lanes;
@@ -55,16 +63,14 @@ impl KeyEdits {
         if lacks_key { !definition } else { definition }
     }
 
-    /// Returns what an edit would have made of earlier messages. An output is a barrier if its key
-    /// cannot be computed.
     pub(super) async fn rehearse(
         &self,
         edit: u64,
         mut inputs: Vec<BufferEntry>,
-    ) -> Result<StepOutputs, StopReason> {
+    ) -> Result<EditRehearsal, StopReason> {
         let steps = &self.delivery.steps;
         let Some(version) = steps.versions.for_seq(edit) else {
-            return Ok(StepOutputs::new());
+            return Ok(EditRehearsal::default());
         };
 
         let settings = self.history.settings_at(edit);
@@ -83,10 +89,7 @@ impl KeyEdits {
             }
         }
 
-        let mut outputs = rehearse(steps.as_if(version), self.delivery.index, inputs).await?;
-        for (_, outputs) in outputs.iter_mut().filter(|(seq, _)| unknown.contains(seq)) {
-            outputs.iter_mut().for_each(LaneKey::mark_as_barrier);
-        }
-        Ok(outputs)
+        let outputs = rehearse(steps.as_if(version), self.delivery.index, inputs).await?;
+        Ok(EditRehearsal { outputs, unknown })
     }
 }

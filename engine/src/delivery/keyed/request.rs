@@ -9,6 +9,7 @@ use crate::{
         backoff::Backoff,
         request_pool::{FailureClass, RetryHistory},
     },
+    storage::settled::RecordId,
 };
 
 /// Records that are written together. A retry has the same records, unless the sink has settled
@@ -16,6 +17,8 @@ use crate::{
 pub(super) struct KeyedRequest {
     /// In log order.
     pub(super) records: Vec<QueuedRecord>,
+    /// The first record that it had, which may be settled by now.
+    pub(super) oldest: RecordId,
     pub(super) created: Instant,
     /// The number of its latest attempt among all of the sink's.
     pub(super) serial: u64,
@@ -42,6 +45,7 @@ impl KeyedRequest {
         now: Instant,
     ) -> Self {
         Self {
+            oldest: records.first().map_or_default(|first| first.ticket.id),
             records,
             created: now,
             serial: 0,

@@ -92,10 +92,14 @@ pub(super) struct KeyScheduler {
     last_success: Option<Instant>,
     /// The same for the workflow's owner, as far as it has counted in the drain of an orphaned backlog.
     owners_success: Option<Instant>,
+    /// Whether that owner's latest requests had failed too, at the latest failure here.
+    is_owner_in_doubt: bool,
     /// The number of successes when a message last gave way to a barrier.
     yielded_after: Option<u64>,
     /// How many new requests have probed an outage.
     probes: u32,
+    /// Whether new requests go on as probes do, because the oldest untried keys may all be failing (I13).
+    is_passing_failures: bool,
     attempts: u64,
     created: Instant,
 }
@@ -123,8 +127,10 @@ impl KeyScheduler {
             failing_since: None,
             last_success: None,
             owners_success: None,
+            is_owner_in_doubt: false,
             yielded_after: None,
             probes: 0,
+            is_passing_failures: false,
             attempts: 0,
             created: now,
         }
@@ -197,7 +203,8 @@ impl KeyScheduler {
     }
 
     fn note_if_idle(&mut self, key: u64, now: Instant) {
-        if self.blame.is_blamed(key) && !self.queues.has_key(key) {
+        if (self.blame.is_blamed(key) || self.blame.was_given_up(key)) && !self.queues.has_key(key)
+        {
             self.blame.record_idle(key, now);
         }
     }
@@ -375,7 +382,8 @@ impl KeyScheduler {
             keys: self.queues.keys().div_ceil(spread),
         };
 
-        let passed_over = if self.pool.is_down() {
+        self.is_passing_failures |= self.pool.is_down();
+        let passed_over = if self.is_passing_failures {
             self.next_probe()
         } else {
             0.0

@@ -7,8 +7,8 @@ use tokio::time::Instant;
 
 use super::{
     parking::KeyParking,
-    queues::{KeyedQueues, QueueBlockage},
-    record::KEYLESS,
+    queues::QueueBlockage,
+    record::{BARRIERS, KEYLESS},
     request::{AttemptEnd, KeyedRequest},
     scheduler::KeyScheduler,
 };
@@ -16,7 +16,7 @@ use crate::{
     delivery::{SinkDelivery, flow::KeyedFlow, judgment::AttemptVerdict},
     observe::flow::BreakerState,
     plan::LaneKey,
-    primitives::request_pool::RequestPool,
+    primitives::request_pool::{FailureClass, RequestPool},
     storage::settled::RecordId,
 };
 
@@ -78,7 +78,12 @@ impl KeyedStatus {
     }
 
     pub(super) fn record_settled(&mut self, id: RecordId) {
-        if self.failing.remove(&id).is_some() && self.failing.is_empty() {
+        if self.failing.remove(&id).is_none() {
+            return;
+        }
+
+        self.delivery.flow.eviction.withdraw_key(id);
+        if self.failing.is_empty() {
             self.delivery.reporter.set_error(None);
         }
     }
@@ -134,6 +139,11 @@ impl KeyedStatus {
             }),
             is_batch: request.records.len() > 1,
         };
+        if let Some(key) = failing.key.clone()
+            && ![KEYLESS, BARRIERS].contains(&first.ticket.key)
+        {
+            (self.delivery.flow.eviction).offer_key(first.ticket.id, key, first.ticket.key);
+        }
         self.failing.insert(first.ticket.id, failing);
     }
 
@@ -159,7 +169,7 @@ impl KeyedStatus {
                 key: Some(key),
                 is_batch,
                 ..
-            }) => Some(self.describe_failing_key(key, *is_batch, scheduler.queues(), parking)),
+            }) => Some(self.describe_failing_key(key, *is_batch, scheduler, parking)),
             None if parking.has_earlier_keys() && scheduler.queues().has_held_key() => Some(
                 "some keys wait for the older messages that a former owner still has".to_owned(),
             ),
@@ -194,9 +204,10 @@ impl KeyedStatus {
         &self,
         key: &str,
         is_batch: bool,
-        queues: &KeyedQueues,
+        scheduler: &KeyScheduler,
         parking: &KeyParking,
     ) -> String {
+        let queues = scheduler.queues();
         let subject = if is_batch {
             "a batch that starts with"
         } else {
@@ -224,7 +235,12 @@ impl KeyedStatus {
             ),
             _ => String::new(),
         };
-        format!("{subject} key `{key}` is failing; {effect}{cause}")
+        let advice = if is_stalled && scheduler.last_failure() != Some(FailureClass::Refused) {
+            ". This looks like an outage; if it is none, give up the key with `hermod workflow unblock --key`"
+        } else {
+            ""
+        };
+        format!("{subject} key `{key}` is failing; {effect}{cause}{advice}")
     }
 
     fn describe_order(

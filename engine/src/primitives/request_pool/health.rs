@@ -209,8 +209,12 @@ impl DestinationHealth {
     /// Counts a failure toward a suspected outage only.
     pub(super) fn record_suspicion(&mut self, key: Option<u64>, now: Instant) {
         if self.all_failures.add(key) {
-            self.suspected_since.get_or_insert(now);
+            self.suspect_outage(now);
         }
+    }
+
+    pub(super) fn suspect_outage(&mut self, now: Instant) {
+        self.suspected_since.get_or_insert(now);
     }
 
     /// Returns for how long a message was blamed by the given time, without the outages that have ended.

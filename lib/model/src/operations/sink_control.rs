@@ -18,6 +18,8 @@ pub enum SinkControlCommand {
     /// Sends the blocking message to the dead-letter queue, if it has this sequence number or none
     /// is given.
     DeadLetter(Option<u64>),
+    /// Sends the waiting messages of this key to the dead-letter queue, if it is failing.
+    DeadLetterKey(String),
     /// Heals or accepts the target's loss, if it was noticed at this time or none is given.
     DecideLoss(super::TargetLossDecision, Option<u64>),
 }
@@ -41,4 +43,13 @@ pub struct DeadLetterBlockingRequest {
     /// now, the request fails.
     #[serde(default)]
     pub seq: Option<u64>,
+}
+
+/// A request to send the waiting messages of a failing key to the dead-letter queue.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct DeadLetterKeyRequest {
+    /// The key, as the sink's `bottleneck` shows it.
+    pub key: String,
 }

@@ -4,7 +4,7 @@ use clap::Args;
 use hermod_api::rfc3339_ms;
 use hermod_host::{client::ApiClient, console::output, error::CommandError};
 use hermod_model::operations::{
-    DeadLetterBlockingRequest, Remedy, TargetLossDecision, TargetLossRequest,
+    DeadLetterBlockingRequest, DeadLetterKeyRequest, Remedy, TargetLossDecision, TargetLossRequest,
     extended::{ExtendedSinkState, ExtendedWorkflowStatus},
 };
 use serde_json::json;
@@ -41,6 +41,9 @@ pub(super) struct UnblockArgs {
     /// Fail unless the blocking message has this sequence number, which `status` shows
     #[arg(long, value_name = "N")]
     seq: Option<u64>,
+    /// Give up all waiting messages of this failing key, which `status` shows
+    #[arg(long, conflicts_with = "seq")]
+    key: Option<String>,
 }
 
 impl AcceptGapArgs {
@@ -123,18 +126,30 @@ impl UnblockArgs {
         client_args: &ClientArgs,
         client: &ApiClient,
     ) -> Result<(), CommandError> {
-        if !self.remedy.show(client_args, client, "unblock")? {
+        let action = self.key.as_ref().map_or("unblock", |_| "unblock_key");
+        if !self.remedy.show(client_args, client, action)? {
             return Ok(());
         }
 
         let id = self.remedy.named.id.as_str();
         let sink = self.remedy.sink.as_str();
-        let mut request = DeadLetterBlockingRequest::default();
-        request.seq = self.seq;
-        client.post_json(&["workflows", id, "sinks", sink, "dead-letter"], &request)?;
+        let subject = if let Some(key) = &self.key {
+            let mut request = DeadLetterKeyRequest::default();
+            request.key.clone_from(key);
+            client.post_json(
+                &["workflows", id, "sinks", sink, "dead-letter-key"],
+                &request,
+            )?;
+            format!("the key's messages for sink `{sink}` go")
+        } else {
+            let mut request = DeadLetterBlockingRequest::default();
+            request.seq = self.seq;
+            client.post_json(&["workflows", id, "sinks", sink, "dead-letter"], &request)?;
+            format!("the message that blocks sink `{sink}` goes")
+        };
         self.remedy.confirm(
             client_args,
-            &format!("the message that blocks sink `{sink}` goes to the dead-letter queue; see `hermod dlq list {id}`"),
+            &format!("{subject} to the dead-letter queue; see `hermod dlq list {id}`"),
         );
         Ok(())
     }

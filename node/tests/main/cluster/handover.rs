@@ -256,6 +256,30 @@ fn i13_a_former_owners_failing_key_is_shown_and_given_up() {
 }
 
 #[test]
+fn i13_a_former_owners_key_is_given_up_by_name() {
+    let failing = FailingKey::start("1h");
+    let cluster = &failing.cluster;
+    let owner = cluster.wait_for_owner();
+    let send_numbered = |n: u64| send(cluster, &json!({"customer": "broken", "n": n}).to_string());
+
+    send_numbered(1);
+    send_numbered(2);
+    cluster.post(&format!("/api/workers/{}/drain", NAMES[owner]), &json!({}));
+    let next = wait_until_blocked(cluster, owner, owner);
+    send_numbered(3);
+    wait_for("the former owner's failure to be shown", || {
+        let status = cluster.get(cluster.running_node(next), "/api/workflows/orders/status");
+        status["sinks"][0]["remedies"] == json!(["unblock"])
+    });
+
+    let request = json!({"key": "broken"});
+    cluster.post("/api/workflows/orders/sinks/file/dead-letter-key", &request);
+    wait_for("the later message", || {
+        *failing.accepted.lock().unwrap() == [3]
+    });
+}
+
+#[test]
 fn i13_next_owner_holds_only_the_key_that_the_former_one_still_has() {
     let FailingKey {
         cluster,

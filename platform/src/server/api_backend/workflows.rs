@@ -231,10 +231,12 @@ impl WorkflowService for ApiBackend {
             }
         };
 
-        let has_no_blocker = matches!(command, SinkControlCommand::DeadLetter(_))
-            && result
-                .as_ref()
-                .is_err_and(|error| error.kind == PlatformErrorKind::Conflict);
+        let has_no_blocker = matches!(
+            command,
+            SinkControlCommand::DeadLetter(_) | SinkControlCommand::DeadLetterKey(_)
+        ) && result
+            .as_ref()
+            .is_err_and(|error| error.kind == PlatformErrorKind::Conflict);
         if has_no_blocker && unblock_orphan(&self.context, workflow, sink, command).await {
             return Ok(());
         }

@@ -56,6 +56,17 @@ pub(super) fn of_sinks(status: Option<&ExtendedWorkflowStatus>, remedy: Remedy) 
     ActionPreview::of(effects)
 }
 
+pub(super) fn unblock_key(status: Option<&ExtendedWorkflowStatus>) -> ActionPreview {
+    let mut preview = of_sinks(status, Remedy::Unblock);
+    for effect in &mut preview.effects {
+        *effect = ActionEffect::of_sink(
+            effect.sink.as_deref().unwrap_or_default(),
+            "sends the messages that the key has now to the dead-letter queue, most of them untried.",
+        );
+    }
+    preview
+}
+
 fn effect(sink: &ExtendedSinkState, remedy: Remedy) -> ActionEffect {
     let of_sink = |predicate: &str| ActionEffect::of_sink(&sink.id, predicate);
     match (remedy, sink.more.target_loss) {

@@ -17,8 +17,8 @@ use crate::{
     buffer::BufferEntry,
     delivery::{
         SinkDelivery,
-        keyed::{KeyedDelivery, parking::BufferedMove, record::BARRIERS},
-        reload::{StepOutputs, read_inputs},
+        keyed::{KeyedDelivery, edits::EditRehearsal, parking::BufferedMove, record::BARRIERS},
+        reload::read_inputs,
     },
     primitives::stop::StopReason,
     storage::settled::RecordId,
@@ -51,7 +51,7 @@ pub(super) struct EditComparison {
 
 pub(super) struct RehearsedChunk {
     last_seq: u64,
-    outputs: StepOutputs,
+    rehearsal: EditRehearsal,
     elapsed: Duration,
 }
 
@@ -131,7 +131,7 @@ impl EditComparison {
         while let Some((from, remaining)) = self.version.zip(self.remaining.as_mut())
             && let Some((seq, old_keys)) = remaining.pop_front_if(|(seq, _)| *seq <= chunk.last_seq)
         {
-            let outputs = chunk.outputs.get(&seq).map_or(&[][..], Vec::as_slice);
+            let outputs = (chunk.rehearsal.outputs.get(&seq)).map_or(&[][..], Vec::as_slice);
             let mut new_keys: Vec<u64> = (outputs.iter().enumerate())
                 .map(|(part, output)| delivery.queue_of(RecordId { seq, part }, output))
                 .collect();
@@ -141,7 +141,7 @@ impl EditComparison {
             new_keys.retain(|key| !own_keys.contains(key));
 
             let lacks_key = outputs.iter().any(|it| delivery.ordering.is_missing(it));
-            if lacks_key || is_barrier {
+            if lacks_key || is_barrier || chunk.rehearsal.unknown.contains(&seq) {
                 self.barriers.push(seq);
             } else if !new_keys.is_empty() {
                 self.moves.push(BufferedMove {
@@ -180,11 +180,10 @@ impl EditComparison {
         let started = Instant::now();
         let edits = keyed.issuer.edits().clone();
         self.rehearsal.spawn(async move {
-            let outputs = edits.rehearse(from, inputs);
-            let outputs = timeout(CHUNK_TIMEOUT, outputs).await.ok().transpose()?;
-            Ok(outputs.map(|outputs| RehearsedChunk {
+            let rehearsal = timeout(CHUNK_TIMEOUT, edits.rehearse(from, inputs)).await;
+            Ok(rehearsal.ok().transpose()?.map(|rehearsal| RehearsedChunk {
                 last_seq,
-                outputs,
+                rehearsal,
                 elapsed: started.elapsed(),
             }))
         });

@@ -141,9 +141,10 @@ impl KeyMoves {
                 continue;
             }
 
-            let evaluated = edits.rehearse(edit, inputs).await?;
+            let rehearsal = edits.rehearse(edit, inputs).await?;
+            is_known &= rehearsal.unknown.is_empty();
             for record in earlier.iter().filter(|record| record.input.is_some()) {
-                let outputs = evaluated.get(&record.seq).map_or(&[][..], Vec::as_slice);
+                let outputs = (rehearsal.outputs.get(&record.seq)).map_or(&[][..], Vec::as_slice);
                 let share = if outputs.len() == record.split.len() && !outputs.is_empty() {
                     record.parts.clone()
                 } else {

@@ -26,6 +26,8 @@ pub(super) struct KeyBlame {
     blamed: BTreeMap<u64, BlameClock>,
     /// The keys whose failures since the last success may be an outage.
     unexplained: HashSet<u64>,
+    /// The keys that still have messages, and whose last one kept failing while others succeeded.
+    given_up: HashSet<u64>,
     /// Whether a checkpoint should store other keys than before.
     is_changed: bool,
 }
@@ -80,6 +82,18 @@ impl KeyBlame {
         !self.unexplained.is_empty()
     }
 
+    pub(super) fn record_given_up(&mut self, key: u64) {
+        self.given_up.insert(key);
+    }
+
+    pub(super) fn was_given_up(&self, key: u64) -> bool {
+        self.given_up.contains(&key)
+    }
+
+    pub(super) fn are_only_given_up_unexplained(&self) -> bool {
+        self.unexplained.is_subset(&self.given_up)
+    }
+
     pub(super) fn record_success(&mut self, serial: u64) {
         self.overtake(|refusal| refusal.serial < serial);
     }
@@ -128,6 +142,7 @@ impl KeyBlame {
 
     /// Records that a key has no message left.
     pub(super) fn record_idle(&mut self, key: u64, now: Instant) {
+        self.given_up.remove(&key);
         if let Some(clock) = self.blamed.get_mut(&key) {
             *clock = BlameClock {
                 idle_since: Some(now),
@@ -174,6 +189,7 @@ impl KeyBlame {
         self.overtaken.remove(&key);
         self.unexplained.remove(&key);
         if is_delivered {
+            self.given_up.remove(&key);
             self.is_changed |= self.blamed.remove(&key).is_some();
         } else if !inherits && let Some(clock) = self.blamed.get_mut(&key) {
             *clock = BlameClock::default();

@@ -7,6 +7,7 @@ use tokio::time::Instant;
 use super::{KeyScheduler, SinkWait};
 use crate::{
     delivery::{
+        eviction::Eviction,
         flow::EXHAUSTED_BEFORE_OUTAGE,
         judgment::AttemptVerdict,
         keyed::{
@@ -60,6 +61,8 @@ impl KeyScheduler {
                 self.pool.pause(now + pause);
                 self.exhausted = None;
                 self.trial_keys = 0;
+                self.is_passing_failures &= (self.queues.ready().next())
+                    .is_some_and(|oldest| oldest.ticket.id < request.oldest);
 
                 let mut rest = self.request_for(request.records, now);
                 rest.successes_before = request.successes_before;
@@ -107,10 +110,7 @@ impl KeyScheduler {
         started: Instant,
         now: Instant,
     ) {
-        // Another node's success says nothing about this one's connection.
-        if failure.class != FailureClass::Unreachable {
-            self.adopt_owners_success(now);
-        }
+        self.follow_owner(&request, failure.class, now);
         self.last_failure = Some(failure.class);
         self.failing_since.get_or_insert(now);
         self.judge_key(&mut request, failure.class, now);
@@ -140,7 +140,7 @@ impl KeyScheduler {
         let is_exhausted = self.gives_up_in_outage()
             && request.failures > self.options.plan.retry.outage_retries();
         // I14: only the next owner has the new keys whose failures would show an outage.
-        let is_in_doubt = self.flow.owners_evidence().is_in_doubt;
+        let is_in_doubt = self.is_owner_in_doubt;
         let counted = if is_in_doubt { SinkWait::Nothing } else { wait };
         let is_key_expired = self.is_key_expired(&request, failure.class, counted, now);
         let is_expired = is_key_expired
@@ -160,6 +160,9 @@ impl KeyScheduler {
         } else if is_exhausted {
             self.exhaust(request, failure.class, now);
         } else if is_expired {
+            if let Some(key) = self.blameable_key(&request) {
+                self.blame.record_given_up(key);
+            }
             self.abandon(request, false, |error| {
                 format!("kept failing for `dead_letter_after`: {error}")
             });
@@ -172,9 +175,32 @@ impl KeyScheduler {
     }
 
     /// I13: a former owner has only its failing keys left, so the next owner must show that the service works.
-    fn adopt_owners_success(&mut self, now: Instant) {
+    fn follow_owner(&mut self, request: &KeyedRequest, class: FailureClass, now: Instant) {
+        let evidence = self.flow.owners_evidence();
+        // I14: the time for which the owner may have had an outage counts against no message.
+        if mem::replace(&mut self.is_owner_in_doubt, evidence.is_in_doubt) {
+            self.pool.record_recovery(now);
+        }
+
+        // Without an answer, the cause may be this node's own network or proxy. So all failing keys must
+        // have failed here before, while others succeeded.
+        let has_failed_alone =
+            request.history.is_to_blame() || self.blame.was_given_up(request.first().key);
+        let is_key_specific = match class {
+            FailureClass::Refused => true,
+            FailureClass::Unreachable => false,
+            _ => has_failed_alone && self.blame.are_only_given_up_unexplained(),
+        };
+        if is_key_specific {
+            self.adopt_owners_success(evidence.last_success, now);
+        }
+        if evidence.is_in_doubt {
+            self.pool.suspect_outage(now);
+        }
+    }
+
+    fn adopt_owners_success(&mut self, sent: Option<Instant>, now: Instant) {
         let known_until = self.failing_since.max(self.owners_success);
-        let sent = self.flow.owners_evidence().last_success;
         let Some(sent) = sent.filter(|sent| known_until.is_some_and(|known| known < *sent)) else {
             return;
         };
@@ -371,6 +397,13 @@ impl KeyScheduler {
 
     pub(super) fn retry_or_evict(&mut self, mut request: KeyedRequest, due: Instant, now: Instant) {
         let flow = self.flow.clone();
+        if let Some(first) = request.records.first().filter(|_| request.error.is_some()) {
+            let until = flow.eviction.given_up_until(first.ticket.key);
+            if first.ticket.id.seq < until {
+                return self.evict_key(request, until, now);
+            }
+        }
+
         let is_evicted = request.error.is_some()
             && request.records.first().is_some_and(|first| {
                 // Other batches have sequence numbers in the same range.
@@ -393,6 +426,28 @@ impl KeyScheduler {
         } else {
             self.abandon(request, false, |error| flow.eviction.complete(error));
         }
+    }
+
+    /// Abandons a request, and with it as many of its key's next records as fit in memory.
+    fn evict_key(&mut self, mut request: KeyedRequest, until: u64, now: Instant) {
+        self.pool.retry_now(now);
+        let key = request.first().key;
+        let is_covered =
+            |record: &QueuedRecord| record.ticket.key == key && record.ticket.id.seq < until;
+        if !request.records.iter().all(is_covered) {
+            return self.split(request, now);
+        }
+
+        let limits = self.options.limits;
+        let mut bytes: usize = 0;
+        self.queues
+            .take_while(key, &mut request.records, |taken, record| {
+                bytes += record.ticket.bytes;
+                is_covered(record)
+                    && taken.len() < limits.window_records
+                    && bytes <= limits.window_bytes
+            });
+        self.abandon(request, false, Eviction::reason);
     }
 
     fn abandon(

@@ -251,4 +251,14 @@ impl Workflow {
         self.shared.dead_letters.is_some()
             && self.find_flow(sink).is_some_and(|flow| flow.evict(seq))
     }
+
+    /// Sends the messages that a failing key has now to the dead-letter queue, unless it recovers first.
+    ///
+    /// Returns `false` if no message with that key is failing, or the sink does not deliver per key.
+    pub fn dead_letter_key(&self, sink: &str, key: &str) -> bool {
+        self.shared.dead_letters.is_some()
+            && self
+                .find_flow(sink)
+                .is_some_and(|flow| flow.evict_key(key, self.next_seq()))
+    }
 }
