@@ -207,6 +207,45 @@ async fn i6_entries_trimmed_before_the_group_read_them_are_reported() {
 }
 
 #[tokio::test]
+async fn i17_group_remembers_an_accepted_gap_and_accepts_no_other() {
+    let server = RedisTestServer::shared();
+    let [lost, idle] = ["accepted", "idle"].map(unique_key);
+    let strict = config(server, &format!("{lost},{idle}"), &json!({"group": "g"}));
+    let mut reader = RedisTestReader::open(&strict, None).await;
+    for stream in [&lost, &idle] {
+        xadd(server, stream, "1-0", "1");
+    }
+    reader.payloads(2).await;
+    reader.acknowledge().await;
+    let lose = |stream: &str| {
+        xadd(server, stream, "2-0", "2");
+        server.cli(&["XTRIM", stream, "MAXLEN", "0"]);
+    };
+    let gap_of = async |mut reader: RedisTestReader| loop {
+        if let Err(error) = reader.read_batch().await {
+            assert!(error.is_gap(), "{}", error.report());
+            break error.report();
+        }
+    };
+
+    lose(&lost);
+    let context = hermod_sdk::SourceContext {
+        workflow: "w".into(),
+        source: "r".into(),
+        generation: 3,
+    };
+    let position = reader.position.clone();
+    reader.source = super::source_factory(&strict)
+        .open_after_gap(position.clone(), context, hermod_sdk::GapRemedy::Accept)
+        .await
+        .unwrap();
+    lose(&idle);
+    assert!(gap_of(reader).await.contains(&idle));
+    let reopened = RedisTestReader::open(&strict, position).await;
+    assert!(gap_of(reopened).await.contains(&idle));
+}
+
+#[tokio::test]
 async fn new_group_starts_at_stored_position() {
     let (server, stream) = (RedisTestServer::shared(), unique_key("joins"));
     xadd(server, &stream, "1-0", "1");

@@ -84,6 +84,11 @@ impl Eviction {
         true
     }
 
+    /// Ends the requests for the keys that have recovered.
+    pub(super) fn record_delivered(&self, is_delivered: impl Fn(u64) -> bool) {
+        (self.0.lock().requested_keys).retain(|(queue, _)| !is_delivered(*queue));
+    }
+
     /// Returns below which sequence number the messages of a queue are given up.
     pub(super) fn given_up_until(&self, queue: u64) -> u64 {
         let state = self.0.lock();
@@ -114,5 +119,26 @@ impl Eviction {
 
     pub(super) fn reason(error: &str) -> String {
         format!("an operator gave up on this message: {error}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_given_up_only_while_it_fails() {
+        let eviction = Eviction::default();
+        let id = RecordId { seq: 3, part: 0 };
+        eviction.offer_key(id, "a".to_owned(), 7);
+        assert!(eviction.request_key("a", 10));
+
+        eviction.withdraw_key(id);
+        assert!(!eviction.request_key("a", 20));
+        eviction.record_delivered(|queue| queue == 8);
+        assert_eq!(eviction.given_up_until(7), 10);
+
+        eviction.record_delivered(|queue| queue == 7);
+        assert_eq!(eviction.given_up_until(7), 0);
     }
 }

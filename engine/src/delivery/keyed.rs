@@ -510,6 +510,10 @@ impl KeyedDelivery {
                 ids.push(ticket.id);
             }
         }
+        if is_delivered {
+            let has_key = |key: u64| output.settled.iter().any(|ticket| ticket.key == key);
+            self.delivery.flow.eviction.record_delivered(has_key);
+        }
         self.served
             .extend(output.settled.last().map(|ticket| ticket.key));
         self.parking.publish();

@@ -235,7 +235,8 @@ impl KeyedStatus {
             ),
             _ => String::new(),
         };
-        let advice = if is_stalled && scheduler.last_failure() != Some(FailureClass::Refused) {
+        let is_unproven = scheduler.last_failure() != Some(FailureClass::Refused);
+        let advice = if is_stalled && is_unproven && !queues.has_key(BARRIERS) {
             ". This looks like an outage; if it is none, give up the key with `hermod workflow unblock --key`"
         } else {
             ""

@@ -195,10 +195,10 @@ impl DestinationHealth {
         self.suspected_since = None;
     }
 
-    /// Confirms a suspected outage, which has just ended.
+    /// Confirms a suspected outage up to now. It goes on if the destination is still down.
     pub(super) fn record_recovery(&mut self, now: Instant) {
         self.downtime += self.suspected_for(now);
-        self.suspected_since = None;
+        self.suspected_since = self.is_down().then_some(now);
     }
 
     pub(super) fn suspected_for(&self, now: Instant) -> Duration {

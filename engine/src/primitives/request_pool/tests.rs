@@ -105,3 +105,22 @@ fn i14_time_runs_out_only_while_others_succeed() {
     simulated.fail(0, &mut failing, FailureClass::Refused);
     assert_eq!(failing.blamed_for(), Some(ROUND_TRIP));
 }
+
+#[test]
+fn i14_an_outage_outlasts_another_nodes_recovery() {
+    let mut sim = SimulatedPool::new();
+    let mut history = history();
+    for _ in 0..3 {
+        sim.fail(7, &mut history, FailureClass::Refused);
+        sim.pool.record_success_elsewhere(sim.now);
+    }
+    for _ in 0..5 {
+        sim.fail(7, &mut history, FailureClass::Unreachable);
+    }
+
+    sim.pool.record_recovery(sim.now);
+    sim.now += Duration::from_hours(1);
+    sim.pool.record_success_elsewhere(sim.now);
+    let blame = sim.pool.proven_blame(&history, sim.now);
+    assert_eq!(blame, Some(Duration::ZERO));
+}

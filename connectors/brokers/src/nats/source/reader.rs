@@ -139,7 +139,10 @@ impl JetStreamReader {
         while self.lookahead.is_none() {
             match tokio::time::timeout(IDLE_CHECK_INTERVAL, self.receive()).await {
                 Ok(next) => self.lookahead = next?.or_else(|| self.try_receive()),
-                Err(_) => self.emit_position = self.advance_if_idle().await?,
+                Err(_) => {
+                    self.on_loss = self.config.on_loss;
+                    self.emit_position = self.advance_if_idle().await?;
+                }
             }
             if self.lookahead.is_none() && std::mem::take(&mut self.emit_position) {
                 return self.batch(Vec::new());

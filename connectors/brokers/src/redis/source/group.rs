@@ -38,7 +38,7 @@ pub(crate) struct GroupStreamState {
     /// Cursor for claiming abandoned entries. `None` between claim rounds.
     claim_cursor: Option<RedisEntryId>,
     losses: GroupLossDetector,
-    /// Differs from the group's after an accepted gap, until the stream has had a new entry.
+    /// Differs from the group's until the group has passed an accepted gap.
     on_loss: RedisLossPolicy,
 }
 
@@ -123,7 +123,10 @@ impl RedisGroupConsumer {
     }
 
     /// Applies `on_loss` before new entries are read, which would move the group past the gap.
-    async fn check_for_loss(&mut self, connection: &RedisConnection) -> Result<(), ConnectorError> {
+    pub(crate) async fn check_for_loss(
+        &mut self,
+        connection: &RedisConnection,
+    ) -> Result<(), ConnectorError> {
         let mut commands = RedisPipeline::default();
         for state in &self.streams {
             commands.cmd("XINFO").arg("STREAM").arg(&state.stream);
@@ -135,11 +138,25 @@ impl RedisGroupConsumer {
         for state in &mut self.streams {
             let info = parse_stream_info(next_reply()?)?;
             let progress = GroupProgress::find(next_reply()?, &self.name)?;
-            if let Some((info, progress)) = info.zip(progress)
-                && let Some(loss) = state.losses.detect(&state.stream, &info, progress)
-                && self.last_loss.as_ref() != Some(&loss)
-            {
+            let Some((info, progress)) = info.zip(progress) else {
+                continue;
+            };
+            let Some(loss) = state.losses.detect(&state.stream, &info, progress) else {
+                state.on_loss = self.on_loss;
+                continue;
+            };
+
+            if self.last_loss.as_ref() != Some(&loss) {
                 self.last_loss = Some(handle_loss(loss, state.on_loss)?);
+            }
+            // No entry would move the group past an accepted gap, and the next start would find it again.
+            if state.on_loss != self.on_loss && info.length == 0 {
+                let mut command = cmd("XGROUP");
+                command.arg("SETID").arg(&state.stream).arg(&self.name);
+                command.arg(info.newest.to_string());
+                command.arg("ENTRIESREAD").number(info.added.unwrap_or(0));
+                connection.query(command, "skipping a gap").await?;
+                state.on_loss = self.on_loss;
             }
         }
         Ok(())

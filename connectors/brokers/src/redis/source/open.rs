@@ -26,7 +26,7 @@ use crate::redis::{
     topology,
 };
 
-/// `on_loss` applies until entries have been read.
+/// `on_loss` applies to a gap at the start.
 pub(crate) async fn source(
     config: RedisSourceConfig,
     position: Option<Position>,
@@ -87,13 +87,12 @@ async fn join(
 
     let consumer = (config.consumer.clone())
         .unwrap_or_else(|| format!("hermod:{}/{}", cx.workflow, cx.source));
+    let mut member = RedisGroupConsumer::new(group.to_owned(), consumer, config, on_loss);
+    if on_loss != config.on_loss {
+        member.check_for_loss(connection).await?;
+    }
     Ok(RedisReadMode::Group {
-        group: Box::new(RedisGroupConsumer::new(
-            group.to_owned(),
-            consumer,
-            config,
-            on_loss,
-        )),
+        group: Box::new(member),
         in_flight: None,
         session_id: new_session_id(),
         pending: streams
@@ -116,9 +115,9 @@ async fn standalone(
     }
 
     let mut reader = RedisStandaloneReader {
+        accepts_gap: vec![on_loss != config.on_loss; cursors.len()],
         cursors,
-        on_loss,
-        on_later_loss: config.on_loss,
+        on_loss: config.on_loss,
         backlog: None,
         last_loss: None,
     };
