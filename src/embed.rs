@@ -108,7 +108,7 @@ impl Default for Config {
 #[non_exhaustive]
 pub enum Error {
     /// An ID is not valid as a stream name in the log.
-    #[error("id `{id}` is not allowed; use up to 100 letters, digits, `-`, `_`, `.`")]
+    #[error("id `{id}` is not allowed. Use up to 100 letters, digits, `-`, `_`, `.`")]
     Id {
         /// The invalid ID.
         id: String,
@@ -126,7 +126,7 @@ pub enum Error {
     #[error("an engine needs at least one sink")]
     NoSink,
     /// A ring buffer was combined with an acknowledgment level that requires a disk (I1).
-    #[error("a ring buffer cannot acknowledge at level `durable`; use a file buffer")]
+    #[error("a ring buffer cannot acknowledge at level `durable`. Use a file buffer")]
     RingNotDurable,
     /// The document is not valid.
     #[error("the document is not valid:\n{0}")]

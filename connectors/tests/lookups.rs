@@ -254,7 +254,7 @@ async fn reports_missing_table_or_column_and_recovers_once_fixed() {
         );
         run("CREATE TABLE later (no BIGINT)");
         let error = lookup.find(&keys).await.unwrap_err();
-        let report = "column `id` does not exist; the available columns are `no`; to fix it: correct `by` in the `lookup` step";
+        let report = "column `id` does not exist; the available columns are `no`. To fix it: correct `by` in the `lookup` step";
         assert_eq!(error.report(), report);
         run("ALTER TABLE later RENAME COLUMN no TO id");
         run("INSERT INTO later VALUES (1)");

@@ -81,7 +81,7 @@ async fn missing_table_suggests_a_similar_one_or_setting_table() {
     ] {
         for (table, expected) in [
             ("Orders", "does not exist (did you mean `orders`?)"),
-            ("{table}", "to fix it: set `table` to an existing table"),
+            ("{table}", "To fix it: set `table` to an existing table"),
         ] {
             (config["table"], config["mapping"]) = (json!(table), json!("auto"));
             let factory = hermod_connectors::sink(kind).unwrap().configure(&config);

@@ -244,7 +244,7 @@ impl CopyAttempt {
         self.ensure_may_write(&occupied).map_err(|error| {
             if self.request.loads_file() && earlier.is_some_and(|earlier| !earlier.is_complete) {
                 error.with_hint(
-                    "the file or the options changed, so the unfinished copy cannot resume; add \
+                    "the file or the options changed, so the unfinished copy cannot resume. Add \
                      `--replace` to delete the table's rows and start over",
                 )
             } else {

@@ -18,7 +18,7 @@ pub(crate) fn refused(message: impl Display, hint: impl Into<Cow<'static, str>>)
 /// The copy failed, or is incomplete.
 pub(crate) fn failed(message: impl Display) -> CommandError {
     CommandError::new(ErrorCode::WorkflowFailed, message).with_hint(
-        "fix the cause and run the command again; set a connector's option with \
+        "fix the cause and run the command again. Set a connector's option with \
          `--from-option KEY=VALUE` or `--to-option KEY=VALUE`",
     )
 }

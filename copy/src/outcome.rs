@@ -96,7 +96,7 @@ impl SchemaReport {
         Err(failed("the rows are copied, but the schema is incomplete")
             .with_details(details(self.failures.iter().map(ToString::to_string)))
             .with_hint(
-                "fix the cause and run the command again, without `--replace`; if rows are at \
+                "fix the cause and run the command again, without `--replace`. If rows are at \
                  fault, correct them on both sides",
             ))
     }

@@ -68,7 +68,7 @@ pub(crate) async fn ensure_distinct(
     if is_same {
         return Err(refused(
             "FROM and TO seem to be the same database or file",
-            "name another target; if it is another one, empty it yourself instead of using `--replace`",
+            "name another target. If it is another one, empty it yourself instead of using `--replace`",
         ));
     }
     Ok(())
@@ -133,7 +133,7 @@ pub(crate) async fn check_source(plan: &WorkflowPlan) -> Result<(), CommandError
     }
 
     let faults = findings.into_iter().map(|finding| match finding.mend {
-        Some(remedy) => format!("{}; to fix it: {remedy}", finding.text),
+        Some(remedy) => format!("{}. To fix it: {remedy}", finding.text),
         None => finding.text,
     });
     Err(failed("the source is not ready to be copied").with_details(details(faults)))

@@ -142,7 +142,7 @@ impl CopyRequest {
                 "`--print` does not work with this target; in a workflow, use the `folder` or `s3` sink",
             )
         } else if !arguments.tables.is_empty() && !from.is_database() {
-            Some("`--tables` selects from a database; to name a file's table, use `--into`")
+            Some("`--tables` selects from a database. To name a file's table, use `--into`")
         } else if (arguments.into.is_some() || arguments.follow) && !to.is_database() {
             Some("`--into` and `--follow` need a database as the target")
         } else if names_database && from.server_kind().is_none() {

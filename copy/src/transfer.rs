@@ -171,7 +171,7 @@ pub(crate) async fn unless_interrupted<T>(
 
 /// Builds the indexes that an interruption has left unfinished.
 pub(crate) async fn finish_tables(guard: &TargetGuard) -> Result<(), CommandError> {
-    let message = "the rows are copied, but not all indexes are built; to resume, run the command \
+    let message = "the rows are copied, but not all indexes are built. To resume, run the command \
                    again without `--replace`";
     until_signal(guard.finish_tables(), message).await
 }
@@ -182,14 +182,14 @@ pub(crate) async fn finish_export(
     request: &super::request::CopyRequest,
 ) -> Result<(), CommandError> {
     let message =
-        "interrupted before all files were in place; run the command again with `--replace`";
+        "interrupted before all files were in place. Run the command again with `--replace`";
     until_signal(Box::pin(export.finish(request)), message).await
 }
 
 /// Checks the foreign keys that the load has bypassed.
 pub(crate) async fn check_foreign_keys(check: &CopyCheck<'_>) -> Result<(), CommandError> {
-    let message = "the rows are copied, but the check of the target's foreign keys was interrupted; \
-                   to resume, run the command again without `--replace`";
+    let message = "the rows are copied, but the check of the target's foreign keys was interrupted. \
+                   To resume, run the command again without `--replace`";
     until_signal(foreign_keys::check(check.plan, check.tables), message).await
 }
 

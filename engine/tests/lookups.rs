@@ -176,7 +176,7 @@ async fn lookup_outage_is_waited_out_without_dead_letters() {
     doubles.0.is_misconfigured.store(true, SeqCst);
     doubles.0.is_down.store(false, SeqCst);
     wait_until("the fix is suggested", || {
-        reason_contains("no such table: doubles; to fix it: correct `table`")
+        reason_contains("no such table: doubles. To fix it: correct `table`")
     })
     .await;
     doubles.0.is_misconfigured.store(false, SeqCst);

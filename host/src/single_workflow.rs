@@ -110,7 +110,7 @@ async fn run(
         }
         outcome = node.monitor.ended() => report_end(&node.workflow, outcome),
         () = node.tasks.cancelled().cancelled() => {
-            Some(CommandError::new(ErrorCode::WorkflowFailed, "a node task exited unexpectedly; see the log for details"))
+            Some(CommandError::new(ErrorCode::WorkflowFailed, "a node task exited unexpectedly. See the log for details"))
         }
     };
     let plan = node.workflow.plan().clone();

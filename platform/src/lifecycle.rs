@@ -207,7 +207,7 @@ impl PlatformNode {
         signals: &mut SignalListener,
     ) -> Result<(), CommandError> {
         let metadata = &self.context.metadata;
-        let task_exited = "a node task exited unexpectedly; see the log for details";
+        let task_exited = "a node task exited unexpectedly. See the log for details";
         tokio::select! {
             signal = signals.next() => {
                 tracing::info!(name: "stopping", signal = signal.name(), "stopping");

@@ -67,7 +67,7 @@ pub(crate) async fn offer_setup(
             endpoints.base_url
         )),
         Ok(SetupOffer::Pending { .. }) => output::error_line(
-            "no administrator exists yet, and a setup link was already issued; run \
+            "no administrator exists yet, and a setup link was already issued. Run \
              `hermod setup --renew` for a new one",
         ),
         Ok(SetupOffer::Done) => {}

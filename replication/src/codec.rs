@@ -130,7 +130,7 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
         }
         Some((format, _)) => Err(invalid(format!(
             "cluster buffer format {} is not supported by this version, which reads format \
-             {VERSION}; upgrade Hermod",
+             {VERSION}. Upgrade Hermod",
             format & !GROUP_FLAG
         ))),
         None => Err(invalid("the data is empty".to_owned())),

@@ -44,7 +44,7 @@ impl SharedWal {
             *log = reopened.map_err(|error| match error.kind() {
                 // The replicas need a new ID, which they only get when the host is opened.
                 io::ErrorKind::InvalidData => {
-                    io::Error::other(format!("{error}; restart the node to rebuild its replicas"))
+                    io::Error::other(format!("{error}. Restart the node to rebuild its replicas"))
                 }
                 _ => error,
             })?;

@@ -255,7 +255,7 @@ fn parse_pairs(text: &str) -> Result<Map<String, Value>, String> {
         let number = index + 1;
         let Some((name, value)) = part.split_once(':') else {
             return Err(format!(
-                "part {number} has no colon; use `NAME:VALUE,NAME:VALUE`, or an object if a \
+                "part {number} has no colon. Use `NAME:VALUE,NAME:VALUE`, or an object if a \
                  value contains a comma"
             ));
         };
@@ -414,7 +414,7 @@ fn unknown_key_hint(unknown: &str, subschema: &Value) -> String {
     };
     let names: Vec<&str> = fields.keys().map(String::as_str).collect();
     let suggestion = intended_option(unknown, &names).map_or_else(String::new, |candidate| {
-        format!("; did you mean `{candidate}`?")
+        format!(". Did you mean `{candidate}`?")
     });
     format!("{suggestion} (expected one of `{}`)", names.join("`, `"))
 }

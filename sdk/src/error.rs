@@ -315,7 +315,7 @@ impl ConnectorError {
             cause = error.source();
         }
         if let Some(hint) = &self.hint {
-            text.push_str("; to fix it: ");
+            text.push_str(". To fix it: ");
             text.push_str(hint);
         }
         text

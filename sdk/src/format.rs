@@ -25,7 +25,7 @@ pub enum OutputFormat {
 pub enum OutputFormatError {
     /// The payload contains line breaks and is not JSON, so it cannot be written as one line.
     #[error(
-        "payload has a line break and is not JSON, so it cannot be written as one line; use `format: json`"
+        "payload has a line break and is not JSON, so it cannot be written as one line. Use `format: json`"
     )]
     NotOneLine,
 }

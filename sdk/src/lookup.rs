@@ -93,7 +93,7 @@ pub trait Lookup: Send + Sync {
 /// Returns the validation error for a connector type that does not support lookups.
 pub(crate) fn lookup_unsupported(kind: &str) -> ConfigProblems {
     let mut problems = ConfigProblems::default();
-    let message = format!("`{kind}` does not support lookups; use `file`, `http` or `sql_query`");
+    let message = format!("`{kind}` does not support lookups. Use `file`, `http` or `sql_query`");
     problems.add("/source", message);
     problems
 }

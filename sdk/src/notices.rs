@@ -113,7 +113,7 @@ impl TableNotices {
         let detail = "the target lacks changes that it had committed, so it was restored from a \
                       backup or failed over";
         tracing::error!("{detail}");
-        let detail = format!("{detail}; run `hermod verify --repair`");
+        let detail = format!("{detail}. Run `hermod verify --repair`");
         self.push(Text::new(), TableNoticeKind::Diverged, detail);
     }
 

@@ -42,7 +42,7 @@ impl fmt::Display for PayloadParseError {
             return write!(
                 f,
                 "payload is too large: its JSON values would take more than {mib} MiB of \
-                 memory; split it into smaller messages"
+                 memory. Split it into smaller messages"
             );
         }
         let (line, column) = (self.0.line(), self.0.column());

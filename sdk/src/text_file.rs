@@ -46,7 +46,7 @@ fn utf8(bytes: Vec<u8>) -> io::Result<String> {
 }
 
 fn encoding_error(problem: &str) -> io::Error {
-    let message = format!("{problem}; save the file as UTF-8");
+    let message = format!("{problem}. Save the file as UTF-8");
     io::Error::new(io::ErrorKind::InvalidData, message)
 }
 
@@ -81,7 +81,7 @@ mod tests {
         let error = decode_text(b"a\nhunter2 \xe4\n".to_vec()).unwrap_err();
         assert_eq!(
             error.to_string(),
-            "line 2 is not UTF-8; save the file as UTF-8"
+            "line 2 is not UTF-8. Save the file as UTF-8"
         );
         assert!(decode_text(b"\xff\xfea".to_vec()).is_err());
         assert!(decode_text(b"\xff\xfe\x00\xd8".to_vec()).is_err());

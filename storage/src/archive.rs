@@ -46,7 +46,7 @@ pub enum ArchiveError {
     /// The archive was written by a newer version.
     #[error(
         "the archive has format version {found}, but this Hermod version supports only up to \
-         {FORMAT}; upgrade Hermod"
+         {FORMAT}. Upgrade Hermod"
     )]
     Newer {
         /// The archive's format version.

@@ -129,7 +129,7 @@ pub(crate) fn check_submission(operations: &[StoreOperation]) -> Result<(), Stor
     let bytes: usize = operations.iter().map(StoreOperation::weight).sum();
     if bytes > SUBMISSION_BYTES_MAX {
         let message = format!(
-            "a submission of {bytes} bytes exceeds the limit of {SUBMISSION_BYTES_MAX}; split it"
+            "a submission of {bytes} bytes exceeds the limit of {SUBMISSION_BYTES_MAX}. Split it"
         );
         return Err(StoreError::new(StoreErrorKind::Invalid, message));
     }

@@ -12,6 +12,7 @@ import {
   newPage,
 } from "./fixtures/browser.mjs";
 import { exampleWorkflows, payment } from "./fixtures/example-workflows.mjs";
+import { saveManualImage } from "./fixtures/manual-image.mjs";
 import { startRejectingService } from "./fixtures/mock-services.mjs";
 import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
 import { startNode } from "./fixtures/node.mjs";
@@ -71,6 +72,7 @@ test("D13: edits and replays a dead letter in five interactions, changing only t
   await page.keyboard.press("ArrowRight");
   await user.type('"total":12.50,');
   await page.getByText("✓ Valid JSON").waitFor();
+  await saveManualImage(page, "dead-letter");
   await user.click(page.getByRole("button", { name: "Replay with changes" }));
   await page.getByText("queued for replay").waitFor();
   assert.ok(user.count() <= 5, `${user.count()} interactions`);

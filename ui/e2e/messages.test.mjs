@@ -159,5 +159,5 @@ test("a resend continues without its page, and can be canceled", LONG, async () 
 
 test("does not resend sequence numbers of another buffer", async () => {
   const job = { id: "stale", epoch: 0, from: 0, until: 1 };
-  await assert.rejects(apiRequest(page, "POST", "/api/workflows/kept/resend-job", job), /list them again/);
+  await assert.rejects(apiRequest(page, "POST", "/api/workflows/kept/resend-job", job), /List them again/);
 });

@@ -12,7 +12,7 @@ pub enum LogOpenError {
     /// The directory was written in a newer format version.
     #[error(
         "log directory `{}` has format version {found}, but this release supports only up to \
-         {supported}; upgrade Hermod",
+         {supported}. Upgrade Hermod",
         dir.display()
     )]
     NewerFormat {
@@ -30,7 +30,7 @@ pub enum LogOpenError {
         dir: PathBuf,
     },
     /// io_uring was requested, but the kernel or container does not allow it.
-    #[error("io_uring is not available for the log; use the `std` or `auto` backend")]
+    #[error("io_uring is not available for the log. Use the `std` or `auto` backend")]
     Uring {
         /// The underlying error.
         #[source]

@@ -101,7 +101,7 @@ impl AccessPolicy {
         for name in &policy.variables {
             if name.is_empty() || name.strip_suffix('*').unwrap_or(name).contains(['*', '$']) {
                 return Err(format!(
-                    "`{name}` is not a variable name; use `NAME`, `PREFIX_*` or `*`"
+                    "`{name}` is not a variable name. Use `NAME`, `PREFIX_*` or `*`"
                 ));
             }
         }

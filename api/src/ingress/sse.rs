@@ -109,7 +109,7 @@ fn parse_request(uri: &Uri, headers: &HeaderMap) -> Result<SsePollRequest, HttpP
     }
     if subscription.stream.is_empty() {
         return Err(malformed(
-            "missing stream name; use `/streams/sse?stream=NAME`",
+            "missing stream name. Use `/streams/sse?stream=NAME`",
         ));
     }
     let header = |name| headers.get(name).and_then(|value| value.to_str().ok());

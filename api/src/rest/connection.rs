@@ -275,7 +275,7 @@ pub(crate) async fn delete(
     .await?
     {
         return Err(conflict(
-            "the sink receives the audit log; change the setting `audit_sink` first",
+            "the sink receives the audit log. Change the setting `audit_sink` first",
         ));
     }
     let precondition = request.precondition();

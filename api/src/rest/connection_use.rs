@@ -67,7 +67,7 @@ pub(super) async fn authorize(
     match context.registry.latest(key.kind, &key.id).await? {
         Some(connection) if connection.is("allow_editors") => Ok(()),
         Some(_) => Err(forbidden(format!(
-            "only administrators can use connection `{id}`; ask one to set its `allow_editors`"
+            "only administrators can use connection `{id}`. Ask one to set its `allow_editors`"
         ))),
         None => Err(invalid_at(
             "/connection",

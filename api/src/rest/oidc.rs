@@ -182,7 +182,7 @@ pub(crate) async fn finish(
         },
         Ok(None) => login_page("no identity provider is configured"),
         Err(_) => {
-            let error = SignInError::internal("cannot read the `oidc` setting; try again");
+            let error = SignInError::internal("cannot read the `oidc` setting. Try again");
             reject(&context, &request, &error).await
         }
     };
@@ -219,7 +219,7 @@ async fn sign_in(
     let pending =
         pending_sign_in(context, request).filter(|pending| constant_time_eq(&pending.state, state));
     let pending = pending.ok_or_else(|| {
-        let message = "this sign-in has expired or was started in another browser; try again";
+        let message = "this sign-in has expired or was started in another browser. Try again";
         SignInError::new(LoginFailure::InvalidState, message)
     })?;
     let Some(code) = request

@@ -55,7 +55,7 @@ pub(super) async fn ensure_own_parts(
             if let Some(owner) = exclusive_user(context, workflow, &users).await? {
                 let (kind, name) = object_name(&key);
                 let message = format!(
-                    "{kind} `{name}` belongs to workflow `{owner}`; give this one another ID, or \
+                    "{kind} `{name}` belongs to workflow `{owner}`. Give this one another ID, or \
                      share that one by writing `{{ref: {name}}}` in its place"
                 );
                 errors.push(error_at(format!("/{list}/{index}"), message));

@@ -273,7 +273,7 @@ impl<'a> Publication<'a> {
             }
         }
         Err(conflict(format!(
-            "too many IDs start with `{prefix}-{connector_type}`; delete unused sources and sinks"
+            "too many IDs start with `{prefix}-{connector_type}`. Delete unused sources and sinks"
         )))
     }
 

@@ -255,7 +255,7 @@ pub(crate) fn reject_redirected(
             pointer: format!("/config{pointer}"),
             message: format!(
                 "`{key}` has changed, and a stored secret is sent only to the destination it \
-                 was saved for; enter it again, or remove it with `null`"
+                 was saved for. Enter it again, or remove it with `null`"
             ),
             warning: false,
         })

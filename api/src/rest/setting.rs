@@ -144,7 +144,7 @@ fn reject_misspelled(name: &str) -> Result<(), HttpProblem> {
     match hermod_sdk::nearest(&name.to_ascii_lowercase(), known_names) {
         Some(suggestion) if suggestion != name => Err(invalid_at(
             "",
-            format!("the setting `{name}` would have no effect; did you mean `{suggestion}`?"),
+            format!("the setting `{name}` would have no effect. Did you mean `{suggestion}`?"),
         )),
         _ => Ok(()),
     }

@@ -107,7 +107,7 @@ async fn set_paused(
             saved => return saved.map(|_| ApiResponse::no_content()).map_err(Into::into),
         }
     }
-    let message = "the paused state is being changed concurrently; try again";
+    let message = "the paused state is being changed concurrently. Try again";
     Err(super::error::conflict(message))
 }
 

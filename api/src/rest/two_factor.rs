@@ -111,7 +111,7 @@ pub(crate) async fn enroll(
     confirm_password(&context, &request, user).await?;
     let existing = context.registry.second_factor(user).await?;
     if existing.as_ref().is_some_and(|(_, factor)| factor.active) {
-        let detail = "two-factor authentication is already enabled; disable it first";
+        let detail = "two-factor authentication is already enabled. Disable it first";
         return Err(super::error::conflict(detail));
     }
     let secret = Secret::from(&random::<SECRET_BYTES>()?[..]).to_base32();
@@ -150,7 +150,7 @@ pub(crate) async fn confirm(
     let Some(step) = verify_totp(&context, user, &factor, &body.code)? else {
         return Err(invalid_at(
             "/code",
-            "the code is incorrect; check that the device's clock is accurate",
+            "the code is incorrect. Check that the device's clock is accurate",
         ));
     };
     context.login_limiter.succeeded(call.address, user);

@@ -139,7 +139,7 @@ pub(crate) async fn preview(
         && worker != local
     {
         return Err(conflict(format!(
-            "the file is on worker `{worker}`, but the request reached `{local}`; connect to that \
+            "the file is on worker `{worker}`, but the request reached `{local}`. Connect to that \
              node directly, or enable session affinity in the load balancer"
         )));
     }
@@ -156,7 +156,7 @@ pub(crate) async fn preview(
         .connectors
         .preview_file(source["config"].take());
     let preview = timeout(PREVIEW_TIMEOUT, reading).await.map_err(|_| {
-        conflict("the file takes too long to preview; load it with `hermod copy` instead")
+        conflict("the file takes too long to preview. Load it with `hermod copy` instead")
     })??;
     Ok(ApiResponse::json(&preview))
 }
@@ -230,7 +230,7 @@ async fn policy_denial(
 fn local_worker(context: &ApiContext) -> Result<&str, HttpProblem> {
     context.platform.cluster.local_worker_id().ok_or_else(|| {
         conflict(
-            "this node runs no workflows, and other nodes cannot read its files; use a node that \
+            "this node runs no workflows, and other nodes cannot read its files. Use a node that \
              runs with `--mode standalone`, or load the file with `hermod copy`",
         )
     })
@@ -241,7 +241,7 @@ fn ensure_accepting(context: &ApiContext, stored: &[UploadedFile]) -> Result<(),
     let bytes: u64 = stored.iter().map(|file| file.bytes).sum();
     if bytes >= STORED_BYTES_MAX || stored.len() >= STORED_FILES_MAX {
         return Err(conflict(format!(
-            "this node keeps at most {STORED_FILES_MAX} uploads and {} GiB; delete some first",
+            "this node keeps at most {STORED_FILES_MAX} uploads and {} GiB. Delete some first",
             STORED_BYTES_MAX >> 30
         )));
     }
@@ -269,7 +269,7 @@ fn ensure_plain_body(headers: &HeaderMap) -> Result<(), HttpProblem> {
 fn ensure_within_limit(bytes: u64) -> Result<(), HttpProblem> {
     if bytes > FILE_BYTES_MAX {
         let detail = format!(
-            "the file exceeds the limit of {} MiB; compress it, or load it with `hermod copy`",
+            "the file exceeds the limit of {} MiB. Compress it, or load it with `hermod copy`",
             FILE_BYTES_MAX >> 20
         );
         return Err(HttpProblem::new(

@@ -165,7 +165,7 @@ pub(crate) async fn reset_password(
         .await;
     match saved {
         Err(registry::RegistryError::Conflict { .. }) => Err(super::error::conflict(
-            "the user is being modified concurrently; try again",
+            "the user is being modified concurrently. Try again",
         )),
         other => other.map_err(HttpProblem::from),
     }?;

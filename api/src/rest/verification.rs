@@ -82,5 +82,5 @@ pub(crate) async fn cancel(
         }
         return Ok(ApiResponse::json(&for_caller(&request, current)));
     }
-    Err(conflict("the verification is being saved; try again"))
+    Err(conflict("the verification is being saved. Try again"))
 }

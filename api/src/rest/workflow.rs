@@ -309,7 +309,7 @@ pub(crate) async fn delete(
     if !entity.is("active") {
         if !wait_until_stopped(&context, id).await? {
             return Err(conflict(format!(
-                "workflow `{id}` is still stopping; try again shortly"
+                "workflow `{id}` is still stopping. Try again shortly"
             )));
         }
         if !request.query_flag("discard") {
@@ -369,7 +369,7 @@ async fn ensure_no_backlog(context: &ApiContext, id: &str) -> Result<(), HttpPro
     }
     Err(conflict(format!(
         "workflow `{id}` still has {buffered} buffered messages and {dead_letters} dead \
-         letters; use `discard=true` to delete it anyway"
+         letters. Use `discard=true` to delete it anyway"
     ))
     .obstacles(&DeletionObstacles {
         active: false,
@@ -390,7 +390,7 @@ pub(super) async fn ensure_worker_available(context: &ApiContext) -> Result<(), 
         return Ok(());
     }
     Err(conflict(
-        "no worker is available; start one with `--mode=worker`, or start this node with `--mode=standalone`",
+        "no worker is available. Start one with `--mode=worker`, or start this node with `--mode=standalone`",
     ))
 }
 

@@ -102,7 +102,7 @@ impl TargetTruncates {
             }
             let detail = format!(
                 "`{target}` was truncated for a new snapshot, which also deleted any documents of \
-                 other clients; set `merge_tables` if the sink shares it"
+                 other clients. Set `merge_tables` if the sink shares it"
             );
             tracing::warn!(workflow = &*self.workflow, table = &*table, "{detail}");
             let notice = TableNotice::new(table, TableNoticeKind::Reset, detail);
@@ -132,7 +132,7 @@ impl TargetTruncates {
         };
         if let Some(other) = origins.iter().find(|origin| **origin != own) {
             return Ok(Some(format!(
-                "it also has rows from `{other}`; if that no longer applies, remove the entry from \
+                "it also has rows from `{other}`. If that no longer applies, remove the entry from \
                  {location}"
             )));
         }

@@ -172,7 +172,7 @@ impl SourceConnector for StdinSource {
         if input.position.records > 0 && !is_stored {
             // I6: a pipe cannot be read again.
             let message =
-                "records were read from standard input, but not stored; send the input again";
+                "records were read from standard input, but not stored. Send the input again";
             return Err(ConnectorError::new(ErrorKind::Corrupt, message));
         }
         Ok(Self {

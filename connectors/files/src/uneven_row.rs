@@ -23,7 +23,7 @@ pub(crate) fn flag(
     };
     is_rejected.then(|| {
         format!(
-            "the row has {found} fields, but there are {expected} columns; quote values that \
+            "the row has {found} fields, but there are {expected} columns. Quote values that \
              contain the delimiter, or set `uneven_rows: keep`"
         )
     })

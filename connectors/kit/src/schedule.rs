@@ -30,7 +30,7 @@ impl CronSchedule {
     /// Looks up a time zone by name.
     pub fn parse_zone(name: &str) -> Result<TimeZone, String> {
         TimeZone::get(name.trim()).map_err(|_| {
-            format!("unknown time zone `{name}`; use an IANA name such as `Europe/Berlin`")
+            format!("unknown time zone `{name}`. Use an IANA name such as `Europe/Berlin`")
         })
     }
 
@@ -130,7 +130,7 @@ mod tests {
         let error = CronSchedule::parse_zone("Berlin").unwrap_err();
         assert_eq!(
             error,
-            "unknown time zone `Berlin`; use an IANA name such as `Europe/Berlin`"
+            "unknown time zone `Berlin`. Use an IANA name such as `Europe/Berlin`"
         );
         // February 30 never occurs.
         let never = CronSchedule::new("0 0 30 2 *", "UTC").unwrap();

@@ -58,7 +58,7 @@ impl SharedTargets {
                 let table = message.qualified_table();
                 let detail = format!(
                     "{target} gets the rows of both `{owner}` and `{table}`, which overwrite \
-                     each other if their keys are equal; use `{{database}}`, `{{schema}}` and \
+                     each other if their keys are equal. Use `{{database}}`, `{{schema}}` and \
                      `{{table}}` in {options}, or set `merge_tables` if this is intended"
                 );
                 for table in [owner, table].into_iter().filter(|table| !table.is_empty()) {

@@ -210,7 +210,7 @@ impl fmt::Display for MysqlConnectOptions {
 pub(crate) fn parse_url(text: &str) -> Result<Url, String> {
     // Discard the parser's error, because it may quote part of the password.
     let url = Url::parse(text.trim()).map_err(|_| {
-        "the connection string is not a valid URL; use \
+        "the connection string is not a valid URL. Use \
          `mysql://user:password@host:3306/database`, with `%40` for an `@` in the password"
             .to_owned()
     })?;
@@ -289,7 +289,7 @@ fn tls_config(
         (MysqlTlsMode::VerifyFull, Some(file)) => ServerTrust::CaFile(file.to_owned()),
         (MysqlTlsMode::VerifyCa, None) => {
             let message =
-                "`sslmode: verify-ca` requires `sslrootcert`; set it, or use `verify-full`";
+                "`sslmode: verify-ca` requires `sslrootcert`. Set it, or use `verify-full`";
             return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
         }
         (MysqlTlsMode::VerifyCa | MysqlTlsMode::Require, Some(file)) => {

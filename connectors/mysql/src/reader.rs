@@ -45,7 +45,7 @@ pub fn check(config: &SqlReaderConfig, problems: &mut ConfigProblems) {
     if config.sslmode == Some(PostgresTlsMode::Allow) {
         problems.add(
             "/sslmode",
-            "`allow` is supported only for PostgreSQL; use `prefer`",
+            "`allow` is supported only for PostgreSQL. Use `prefer`",
         );
     }
 }

@@ -308,7 +308,7 @@ async fn ensure_writable(
     let is_read_only: bool = row.try_get(1).map_err(connector_error)?;
     let reason = match (is_standby, is_read_only) {
         (true, _) => {
-            "it is a standby; connect to the primary, or list all servers separated by commas \
+            "it is a standby. Connect to the primary, or list all servers separated by commas \
              so that Hermod can find it"
         }
         (false, true) => "`default_transaction_read_only` is on for the server, database or user",

@@ -88,7 +88,7 @@ impl<'a> PgConnectionFields<'a> {
             if is_set && self.connection_string.is_some() {
                 problems.add(
                     pointer,
-                    "cannot be combined with `connection_string`; set it there instead",
+                    "cannot be combined with `connection_string`. Set it there instead",
                 );
             }
         }
@@ -110,7 +110,7 @@ impl<'a> PgConnectionFields<'a> {
             && self.connection_string.is_none()
         {
             let message = "`verify-ca` requires `sslrootcert`, because anyone can obtain a certificate from a \
-             public CA; set it, or use `verify-full`";
+             public CA. Set it, or use `verify-full`";
             problems.add("/sslmode", message);
         }
         // A secret reference is resolved only when the connector is opened.

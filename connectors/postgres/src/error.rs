@@ -110,7 +110,7 @@ fn invalid_value_reason(db: &DbError, table: &SqlTargetTable, columns: &[usize])
             .find(|column| column.spec.name == name)?
     };
     Some(format!(
-        "{} (column `{}` of type `{}` in table `{}`, SQLSTATE {code}); correct the value, or \
+        "{} (column `{}` of type `{}` in table `{}`, SQLSTATE {code}). Correct the value, or \
          convert it in a step",
         rejection_description(db, PgErrorCause::Row),
         column.spec.name,

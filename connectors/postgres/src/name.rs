@@ -21,12 +21,12 @@ const BYTES_MAX: usize = 63;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum PgNameError {
     #[error(
-        "`{0}` is not a valid table name; use `table` or `schema.table`, and put double quotes \
+        "`{0}` is not a valid table name. Use `table` or `schema.table`, and put double quotes \
          around any part that contains a dot"
     )]
     Table(String),
     #[error(
-        "`{name}` is {} bytes long, but PostgreSQL truncates names to {BYTES_MAX} bytes; use a shorter name",
+        "`{name}` is {} bytes long, but PostgreSQL truncates names to {BYTES_MAX} bytes. Use a shorter name",
         name.len()
     )]
     TooLong { name: String },

@@ -99,7 +99,7 @@ impl TablePattern {
     pub fn parse(text: &str) -> Result<Self, String> {
         parse_parts(text).and_then(Self::from_parts).ok_or_else(|| {
             format!(
-                "`{text}` is not a valid table name or pattern; use `table` or `schema.table`, \
+                "`{text}` is not a valid table name or pattern. Use `table` or `schema.table`, \
                  with `*` for any characters, and double-quote parts that contain dots"
             )
         })
@@ -202,7 +202,7 @@ impl ColumnPattern {
         });
         parsed.ok_or_else(|| {
             format!(
-                "`{text}` is not a valid column name or pattern; use `table.column` or \
+                "`{text}` is not a valid column name or pattern. Use `table.column` or \
                  `schema.table.column`, with `*` for any characters, and double-quote parts that \
                  contain dots"
             )
@@ -266,7 +266,7 @@ impl ColumnFilter {
             None => Ok(()),
             Some(column) => Err(format!(
                 "`exclude_columns` matches column `{column}`, which is part of the key of table \
-                 `{schema}.{table}` and identifies its rows; change the pattern, or exclude the table"
+                 `{schema}.{table}` and identifies its rows. Change the pattern, or exclude the table"
             )),
         }
     }

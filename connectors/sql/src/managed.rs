@@ -43,7 +43,7 @@ impl ManagedService {
             Self::Aurora => format!("on {title}, {change} in the DB cluster parameter group"),
             Self::CloudSql => format!("on {title}, {change} in the instance's database flags"),
             Self::Azure => format!("on {title}, {change} under Server parameters"),
-            Self::Neon => format!("{title} manages `{name}`; ask its support to change it"),
+            Self::Neon => format!("{title} manages `{name}`. Ask its support to change it"),
             Self::Supabase => {
                 format!(
                     "on {title}, run `supabase --experimental postgres-config update --config {name}={value}`"

@@ -56,7 +56,7 @@ impl TableNameTemplate {
     pub fn parse(text: &str) -> Result<Self, String> {
         let invalid_name = || {
             format!(
-                "`{text}` is not a valid table name; use `table` or `schema.table`, and \
+                "`{text}` is not a valid table name. Use `table` or `schema.table`, and \
                  double-quote parts that contain dots. `{{schema}}` and `{{table}}` are replaced \
                  with values from the message"
             )
@@ -152,7 +152,7 @@ impl TableNameTemplate {
         let table = render(&self.table);
         if table.is_empty() {
             return Err(
-                "the message has no source table name; set `table` to a fixed name".to_owned(),
+                "the message has no source table name. Set `table` to a fixed name".to_owned(),
             );
         }
         // Sources without schemas use the database's default schema.

@@ -45,7 +45,7 @@ pub(super) async fn check(
         }
     }
     if !order.is_incremental {
-        let text = "every poll reads all rows; set `incremental_column` to an incrementing column to read only new ones";
+        let text = "every poll reads all rows. Set `incremental_column` to an incrementing column to read only new ones";
         if !config.once {
             findings.push(PreflightFinding::new(FindingSeverity::Note, text));
         }

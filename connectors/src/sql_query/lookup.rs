@@ -51,7 +51,7 @@ impl SqlLookup {
         if request.path.is_some() {
             problems.add(
                 "/path",
-                "applies only to `http`; use `query` for a database",
+                "applies only to `http`. Use `query` for a database",
             );
         }
         if let Some(query) = &request.query {

@@ -99,7 +99,7 @@ impl SqlQueryPoller {
         let regressed = regressed.then(|| {
             format!(
                 "the highest value of `{name}` is {}, but it was already read up to {}, and \
-                 rows up to that value are not read again; if the column was restarted, reset \
+                 rows up to that value are not read again. If the column was restarted, reset \
                  the position",
                 max_value.text(),
                 position.text()
@@ -112,7 +112,7 @@ impl SqlQueryPoller {
         let may_miss_rows = !self.position.has_transaction_info && self.config.lag_ms.is_none();
         may_miss_rows.then(|| {
             format!(
-                "{NO_TRANSACTION_INFO}; to fix it: {}",
+                "{NO_TRANSACTION_INFO}. To fix it: {}",
                 self.reader.open_transactions_hint()
             )
         })

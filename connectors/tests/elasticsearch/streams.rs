@@ -82,7 +82,7 @@ async fn data_stream_accepts_new_documents_with_timestamp() {
         (FindingSeverity::Fault, Some("operation: create"))
     );
     let outcomes = write(&mut *open(&*index_mode).await, &two_messages).await;
-    assert!(retry_reason(&outcomes[0]).contains("data stream; set `operation: create`"));
+    assert!(retry_reason(&outcomes[0]).contains("data stream. Set `operation: create`"));
 }
 
 #[tokio::test]

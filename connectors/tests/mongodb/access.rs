@@ -69,7 +69,7 @@ async fn reports_closed_port_and_non_mongodb_server() {
     let (kind, report) = probe_error(&format!("127.0.0.1:{}", free_port()), json!({})).await;
     assert_eq!(kind, ErrorKind::Unavailable);
     assert!(
-        report.contains("check that the server is running"),
+        report.contains("Check that the server is running"),
         "{report}"
     );
     let site = hermod_testkit::MockHttpServer::start();

@@ -88,7 +88,7 @@ async fn verifies_duplicates_reported_by_server() {
     let outcomes = write(&mut *sink, &messages).await;
     for reason in reasons(&outcomes) {
         assert!(
-            reason.contains("include the subject in `message_id`"),
+            reason.contains("Include the subject in `message_id`"),
             "{reason}"
         );
     }

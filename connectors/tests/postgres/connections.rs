@@ -54,7 +54,7 @@ async fn uses_first_writable_server() {
     );
     let report = probe_error(&no_writable_host).await.report();
     assert!(
-        report.contains("check that the server is running") && report.contains("is read-only"),
+        report.contains("Check that the server is running") && report.contains("is read-only"),
         "{report}"
     );
 }
@@ -129,7 +129,7 @@ async fn reports_wrong_address_or_password_with_hint() {
         (
             format!("postgres://postgres@127.0.0.1:{closed_port}/x"),
             ErrorKind::Unavailable,
-            "check that the server is running",
+            "Check that the server is running",
         ),
     ] {
         let error = probe_error(&connection).await;

@@ -90,7 +90,7 @@ async fn prefer_falls_back_to_plaintext_and_require_does_not() {
     config["sslmode"] = "require".into();
     let error = factory(&config).probe().await.unwrap_err();
     assert_eq!(error.kind_name(), "misconfigured");
-    assert!(error.report().contains("set `ssl = on`"), "{error}");
+    assert!(error.report().contains("Set `ssl = on`"), "{error}");
 }
 
 #[tokio::test]

@@ -53,7 +53,7 @@ async fn reports_missing_virtual_host() {
     assert!(report.contains("vhost shop not found"), "{report}");
     let (_, report) = probe(free_port(), json!({})).await.unwrap_err();
     assert!(
-        report.contains("check that the server is running"),
+        report.contains("Check that the server is running"),
         "{report}"
     );
 }

@@ -299,7 +299,7 @@ async fn reports_missing_queue_or_wrong_queue_type() {
             "rabbitmq_queue",
             "queue_name",
             &*stream,
-            "use the connector type `rabbitmq`",
+            "Use the connector type `rabbitmq`",
         ),
         (
             "rabbitmq",
@@ -311,7 +311,7 @@ async fn reports_missing_queue_or_wrong_queue_type() {
             "rabbitmq",
             "stream_name",
             &*queue,
-            "use the connector type `rabbitmq_queue`",
+            "Use the connector type `rabbitmq_queue`",
         ),
     ] {
         let config = config(server.port(), &json!({key: name}));

@@ -217,7 +217,7 @@ async fn i17_group_remembers_an_accepted_gap_and_accepts_no_other() {
     }
     reader.payloads(2).await;
     reader.acknowledge().await;
-    let lose = |stream: &str| {
+    let trim = |stream: &str| {
         xadd(server, stream, "2-0", "2");
         server.cli(&["XTRIM", stream, "MAXLEN", "0"]);
     };
@@ -228,7 +228,7 @@ async fn i17_group_remembers_an_accepted_gap_and_accepts_no_other() {
         }
     };
 
-    lose(&lost);
+    trim(&lost);
     let context = hermod_sdk::SourceContext {
         workflow: "w".into(),
         source: "r".into(),
@@ -239,7 +239,7 @@ async fn i17_group_remembers_an_accepted_gap_and_accepts_no_other() {
         .open_after_gap(position.clone(), context, hermod_sdk::GapRemedy::Accept)
         .await
         .unwrap();
-    lose(&idle);
+    trim(&idle);
     assert!(gap_of(reader).await.contains(&idle));
     let reopened = RedisTestReader::open(&strict, position).await;
     assert!(gap_of(reopened).await.contains(&idle));

@@ -110,7 +110,7 @@ async fn out_of_memory_server_pauses_sink() {
     let error = sink.write(&text_batch(&["1"])).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable, "{}", error.report());
     assert!(
-        error.report().contains("raise `maxmemory`"),
+        error.report().contains("Raise `maxmemory`"),
         "{}",
         error.report()
     );

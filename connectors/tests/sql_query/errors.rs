@@ -64,7 +64,7 @@ async fn reports_each_misconfiguration_on_every_database() {
             ),
             (
                 json!({"table": "t", "query": "DELETE FROM t", "key": ["id"]}),
-                &["to fix it"],
+                &["To fix it"],
             ),
         ] {
             let report = first_error(&config(&url, overrides.clone())).await;

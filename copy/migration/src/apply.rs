@@ -93,7 +93,7 @@ pub async fn apply_stage(
         if may_leave_out(step.need, refusal, lacks_objects) {
             left_out.retain(|remark| remark.object != object);
             let remedy = if plan.is_translated && step.need == StepNeed::Portable {
-                "; rewrite it for PostgreSQL"
+                ". Rewrite it for PostgreSQL"
             } else {
                 ""
             };

@@ -34,7 +34,7 @@ pub fn plan_data_only(
                 it.name.name == name.name.to_ascii_lowercase() && it.name.schema == name.schema
             });
             let reason = if is_folded {
-                "the target has it in lower case; add `--lowercase`"
+                "the target has it in lower case. Add `--lowercase`"
             } else {
                 "the target lacks it; have the application create it, or leave it out with `--from-option exclude_tables=…`"
             };
@@ -57,7 +57,7 @@ pub fn plan_data_only(
         (
             target,
             "materialized view",
-            "it has its old rows; run `REFRESH MATERIALIZED VIEW`",
+            "it has its old rows. Run `REFRESH MATERIALIZED VIEW`",
         ),
     ] {
         let objects = schema.objects.iter().filter(|object| object.kind == kind);
@@ -86,7 +86,7 @@ fn check_columns(plan: &mut MigrationPlan, table: &SchemaTable, copy: &SchemaTab
             .column(&column.name)
             .is_some_and(|source| source.data_type.to_lowercase().starts_with("bigint"));
         if is_number && column.data_type.starts_with("interval") {
-            plan.obstacles.push(ObjectName::within(&copy.name, "column", &column.name).remark("it is an interval, but the source has numbers of an unknown unit; change it to `bigint USING 0` for the load, and convert it back afterward"));
+            plan.obstacles.push(ObjectName::within(&copy.name, "column", &column.name).remark("it is an interval, but the source has numbers of an unknown unit. Change it to `bigint USING 0` for the load, and convert it back afterward"));
         }
 
         let is_required = column.is_not_null

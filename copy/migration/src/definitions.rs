@@ -137,7 +137,7 @@ impl CreatedDefinitions {
 fn tolerance(plan: &MigrationPlan, object: &ObjectName, is_own: bool) -> Option<&'static str> {
     match object.kind() {
         // The server only warns a user who may not revoke a privilege.
-        "revocation" => Some("it has had no effect; run it as the object's owner"),
+        "revocation" => Some("it has had no effect. Run it as the object's owner"),
         "comment" | "extension" => Some("the target has another"),
         _ if plan.is_partial() && !is_own => Some("the target keeps its own definition"),
         _ => None,

@@ -179,7 +179,7 @@ impl MigrationPlan {
         for table in &source.tables {
             for column in &table.garbled_columns {
                 let reason =
-                    "the source may show `?` for an emoji in its labels or default; check them";
+                    "the source may show `?` for an emoji in its labels or default. Check them";
                 let object = ObjectName::within(&table.name, "column", column);
                 self.changed.push(object.remark(reason));
             }

@@ -55,7 +55,7 @@ pub enum MigrationError {
     },
     #[error("the name `{0}` is longer than the 63 bytes that PostgreSQL allows")]
     NameTooLong(String),
-    #[error("the target has no schema to create tables in; check its `search_path`")]
+    #[error("the target has no schema to create tables in. Check its `search_path`")]
     NoTargetSchema,
     #[error("the tables cannot be replaced, because the target would also lose {0}")]
     Dependent(String),

@@ -144,7 +144,7 @@ impl Translation<'_> {
                 self.plan
                     .obstacles
                     .push(ObjectName::new("table", &table.name).remark(format!(
-                        "another table also becomes `{name}`; rename one, or leave it out"
+                        "another table also becomes `{name}`. Rename one, or leave it out"
                     )));
             }
             tables.push(SchemaTable {

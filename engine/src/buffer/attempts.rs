@@ -37,7 +37,7 @@ pub(crate) struct JournalStream {
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AttemptsReadError {
-    #[error("has receipts of sink `{0}` in an unknown format; upgrade Hermod")]
+    #[error("has receipts of sink `{0}` in an unknown format. Upgrade Hermod")]
     Format(String),
     #[error("has a queue whose journal cannot be read: {0}")]
     Log(#[from] LogReadError),

@@ -89,7 +89,7 @@ impl fmt::Display for CapacityShortage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Log => f.write_str(
-                "the disk or `data_quota` is full; free up disk space, raise the quota, or fix \
+                "the disk or `data_quota` is full. Free up disk space, raise the quota, or fix \
                  the sinks with the largest backlog",
             ),
             Self::Quota {

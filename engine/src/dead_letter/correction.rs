@@ -36,7 +36,7 @@ impl DeadLetterCorrection {
         match self.0.change(&mut message) {
             Ok(ProgramOutcome::GoesOn) => Ok(message.payload.bytes()),
             Ok(_) => {
-                Err("the program dropped the message; discard the dead letter instead".to_owned())
+                Err("the program dropped the message. Discard the dead letter instead".to_owned())
             }
             Err(error) => Err(error.0),
         }

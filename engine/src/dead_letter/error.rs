@@ -29,7 +29,7 @@ pub enum DeadLetterError {
     /// there is nothing to replay.
     #[error(
         "dead letter {seq} has no content to replay because the message was damaged or too \
-         large for the write-ahead log; repair the target from the source, then discard the dead \
+         large for the write-ahead log. Repair the target from the source, then discard the dead \
          letter"
     )]
     Lost {
@@ -39,8 +39,8 @@ pub enum DeadLetterError {
     /// All of the dead letter's sinks have been removed from the workflow, so a replay would go
     /// nowhere.
     #[error(
-        "dead letter {seq} belongs to sink `{sink}`, which is no longer in the workflow; \
-         restore the sink or discard the dead letter"
+        "dead letter {seq} belongs to sink `{sink}`, which is no longer in the workflow. \
+         Restore the sink or discard the dead letter"
     )]
     NoSink {
         /// Sequence number of the dead letter.
@@ -57,7 +57,7 @@ pub enum DeadLetterError {
         reason: String,
     },
     /// The workflow uses an in-memory buffer, so it must be running for a replay.
-    #[error("workflow `{workflow}` buffers messages in memory; start it to replay dead letters")]
+    #[error("workflow `{workflow}` buffers messages in memory. Start it to replay dead letters")]
     NeedsRunning {
         /// ID of the workflow.
         workflow: String,

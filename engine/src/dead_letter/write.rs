@@ -91,7 +91,7 @@ async fn store_chunk(
                 Err(error @ LogError::Failed(AppendError::TooLarge { .. })) => {
                     return Err(StopReason::failed(format!(
                         "cannot store a dead letter: {error}. The limit grows with `data_quota` \
-                         and the disk; raise those, or fix what fails the message"
+                         and the disk. Raise those, or fix what fails the message"
                     )));
                 }
                 Err(error @ LogError::Failed(_)) => {

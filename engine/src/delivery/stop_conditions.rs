@@ -58,7 +58,7 @@ fn unsupported_event(
         schema => format!("{schema}.{}", message.table),
     };
     StopReason::failed(format!(
-        "sink `{}` cannot apply a {} of `{table}`; update the target manually, set \
+        "sink `{}` cannot apply a {} of `{table}`. Update the target manually, set \
              `on_table_event: ignore` on the sink, and restart the workflow",
         delivery.id,
         kind.name()
@@ -67,7 +67,7 @@ fn unsupported_event(
 
 fn schema_violation(message: &Message, reason: &str) -> StopReason {
     StopReason::failed(format!(
-        "message `{}` {reason}; update the workflow's schema to accept it or change \
+        "message `{}` {reason}. Update the workflow's schema to accept it or change \
          `schema_drift`, then restart the workflow",
         message.id
     ))

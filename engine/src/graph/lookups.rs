@@ -101,7 +101,7 @@ impl LookupResults {
         if self.is_offline {
             let values: Vec<String> = values.iter().map(ToString::to_string).collect();
             let message = format!(
-                "no lookup result for `{}`: sources are not queried here; provide the result \
+                "no lookup result for `{}`: sources are not queried here. Provide the result \
                  under `answers` in the test",
                 values.join("`, `")
             );

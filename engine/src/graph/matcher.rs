@@ -28,7 +28,7 @@ impl MessageMatcher {
             if section.value(key).is_some() {
                 report.error(
                     section.pointer_to(key),
-                    "cannot be combined with `vrl`; remove one of them",
+                    "cannot be combined with `vrl`. Remove one of them",
                 );
                 return None;
             }

@@ -130,7 +130,7 @@ fn list<'a>(
     }
     for key in ["field", "operator", "value", "decimal"] {
         if section.value(key).is_some() {
-            let message = "cannot be combined with `conditions`; move it into the list";
+            let message = "cannot be combined with `conditions`. Move it into the list";
             report.error(section.pointer_to(key), message);
             return None;
         }
@@ -180,8 +180,8 @@ impl FieldCondition {
     fn ambiguous_number_error(&self) -> TransformError {
         let name = &self.name;
         TransformError::new(format!(
-            "the number in `{name}` is ambiguous because it has a separator before three digits; \
-             set `decimal: comma` or `decimal: point` in the condition"
+            "the number in `{name}` is ambiguous because it has a separator before three digits. \
+             Set `decimal: comma` or `decimal: point` in the condition"
         ))
     }
 }

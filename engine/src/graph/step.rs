@@ -363,13 +363,13 @@ fn read_typed(
         return None;
     };
     if on_error == StepErrorPolicy::Continue && configured.branches.are_labeled() {
-        let message = "a step with several branches cannot continue after an error; connect its \
+        let message = "a step with several branches cannot continue after an error. Connect its \
                        `error` branch instead";
         report.error(section.pointer_to(ON_ERROR), message);
     }
     if on_error != StepErrorPolicy::Fail && step_type.is_stateful {
-        let message = "a stateful operator always dead-letters the messages it cannot process; \
-                       remove this setting";
+        let message = "a stateful operator always dead-letters the messages it cannot process. \
+                       Remove this setting";
         report.error(section.pointer_to(ON_ERROR), message);
     }
     if on_error != StepErrorPolicy::Fail {

@@ -530,7 +530,7 @@ fn masking_covers_every_occurrence_of_field() {
         (
             "items.mail",
             Message::new("m", r#"{"items":[{"mail":"ann"}]}"#),
-            "cannot set `items.mail` because `items` is an array; use `items.*.mail` to set it in every element",
+            "cannot set `items.mail` because `items` is an array. Use `items.*.mail` to set it in every element",
         ),
         (
             "mail",

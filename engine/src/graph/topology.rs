@@ -173,7 +173,7 @@ fn branch(
             (
                 "config/label",
                 format!(
-                    "a `{kind}` step has no branches, so `{label}` is invalid; remove the \
+                    "a `{kind}` step has no branches, so `{label}` is invalid. Remove the \
                      label, or branch with a `condition` step"
                 ),
             )

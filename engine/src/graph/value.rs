@@ -16,7 +16,7 @@ pub(super) enum NumberError {
     #[error("is not a number")]
     NotNumeric,
     #[error(
-        "has a mark that may separate decimals or thousands; set `decimal_comma` on the source, or \
+        "has a mark that may separate decimals or thousands. Set `decimal_comma` on the source, or \
          `convert` the field before combining sources that differ in it"
     )]
     Ambiguous,

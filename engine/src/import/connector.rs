@@ -136,7 +136,7 @@ pub(super) fn source(document: &Value, pointer: &str, remarks: &mut ImportRemark
         remarks.differs(
             &format!("{pointer}/state"),
             "the source position is not imported, so the source starts where its `config` \
-             specifies; let Go Hermod deliver its pending messages first",
+             specifies. Let Go Hermod deliver its pending messages first",
         );
     }
     let mut converted = base_document(document, &kind);
@@ -290,7 +290,7 @@ fn move_delivery_settings(
             || "shard_key: \"@id\"".to_owned(),
             |key| format!("shard_key_meta: {key}"),
         );
-        remarks.differs(pointer, format!("a single writer preserves the order of all messages; to write in parallel, set `{key}` \
+        remarks.differs(pointer, format!("a single writer preserves the order of all messages. To write in parallel, set `{key}` \
          on the workflow and `lanes` next to the sink's `config`"));
     }
 }

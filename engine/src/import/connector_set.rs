@@ -80,7 +80,7 @@ impl ImportedConnectors {
         }
         let Some(connector_type) = config.get("type").and_then(Value::as_str) else {
             let message = format!(
-                "the file does not contain {kind} `{id}`; export the workflow with its \
+                "the file does not contain {kind} `{id}`. Export the workflow with its \
                  connectors (`GET /api/workflows/ID/export`), or add it under `{kind}s`"
             );
             return remarks.left_out(pointer, message);

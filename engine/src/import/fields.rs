@@ -44,7 +44,7 @@ pub(super) fn set(
             Ok(GraphFragment::noop())
         } else {
             Err(
-                "no fields are listed, so every message would be empty; list the fields to keep"
+                "no fields are listed, so every message would be empty. List the fields to keep"
                     .to_owned(),
             )
         };

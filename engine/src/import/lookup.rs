@@ -43,7 +43,7 @@ impl ParameterizedTemplate {
             } else {
                 let path = token.strip_prefix("source.").unwrap_or(token);
                 let path = path.strip_prefix('.').unwrap_or(path);
-                target(path).ok_or_else(|| format!("`{token}` is an expression, not a field; compute it into a field in a preceding `mapping` step"))?;
+                target(path).ok_or_else(|| format!("`{token}` is an expression, not a field. Compute it into a field in a preceding `mapping` step"))?;
                 let existing = parsed.keys.iter().position(|key| key == path);
                 let index = existing.unwrap_or_else(|| {
                     parsed.keys.push(path.to_owned());

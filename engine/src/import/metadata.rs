@@ -90,7 +90,7 @@ fn report_differences(legacy: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) 
     {
         remarks.left_out(
             &pointer_to("dlq_threshold"),
-            "`dlq_threshold` is not imported, so dead letters trigger no notification; set up \
+            "`dlq_threshold` is not imported, so dead letters trigger no notification. Set up \
              an alert on `hermod_engine_dead_letters_open`",
         );
     }
@@ -105,14 +105,14 @@ fn report_differences(legacy: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) 
     if !settings.text("cron").is_empty() {
         remarks.differs(
             &pointer_to("cron"),
-            "workflows have no schedule (the setting had no effect in Go Hermod either); use a \
+            "workflows have no schedule (the setting had no effect in Go Hermod either). Use a \
          `cron` source or set `schedule` on a source",
         );
     }
     if !settings.text("worker_id").is_empty() {
         remarks.differs(
             &pointer_to("worker_id"),
-            "worker IDs have changed; set `worker_id` again if the workflow must run on a specific worker",
+            "worker IDs have changed. Set `worker_id` again if the workflow must run on a specific worker",
         );
     }
     let grouping = GROUPING_KEYS
@@ -127,7 +127,7 @@ fn report_differences(legacy: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) 
         remarks.differs(
             &legacy.pointer,
             format!(
-                "`{}` is omitted; use names and tags to organize workflows",
+                "`{}` is omitted. Use names and tags to organize workflows",
                 grouping.join("`, `")
             ),
         );

@@ -184,7 +184,7 @@ fn route(
             case.clone()
         };
         if !LegacyConfig(case).text("condition").is_empty() {
-            return Err("a rule has a `condition` in a form that Go Hermod ignores; use `conditions` or a VRL program".to_owned());
+            return Err("a rule has a `condition` in a form that Go Hermod ignores. Use `conditions` or a VRL program".to_owned());
         }
         let conditions = LegacyConditions::parse(&predicate)?;
         if conditions.is_empty() {
@@ -319,7 +319,7 @@ fn merge(
     let key = settings.path("key_path");
     if key.is_empty() {
         return Err(
-            "`key_path` is missing, so Go Hermod drops every message; set `by` to the key field"
+            "`key_path` is missing, so Go Hermod drops every message. Set `by` to the key field"
                 .to_owned(),
         );
     }

@@ -10,7 +10,7 @@ use super::{
 /// Default field in which Go Hermod stores a generated array.
 const DEFAULT_ARRAY_FIELD: &str = "_fanout";
 
-const ARRAY_OUTPUT_REMARK: &str = "the step writes an array into the message, as in Go Hermod; to get one message per element, \
+const ARRAY_OUTPUT_REMARK: &str = "the step writes an array into the message, as in Go Hermod. To get one message per element, \
  add a `foreach` step after it";
 
 fn target_path(path: &str) -> Result<String, String> {
@@ -58,7 +58,7 @@ pub(super) fn fanout(
 ) -> Result<GraphFragment, String> {
     let path = settings.path("arrayPath");
     if path.is_empty() {
-        return Err("`arrayPath` is missing; set it to the path of the array".to_owned());
+        return Err("`arrayPath` is missing. Set it to the path of the array".to_owned());
     }
     remarks.differs(pointer, ARRAY_OUTPUT_REMARK);
     let mut lines = vec![

@@ -344,7 +344,7 @@ fn rate_limit(
 ) -> Result<GraphFragment, String> {
     if settings.text("strategy") == "drop" || !settings.text("keyField").is_empty() {
         return Err(
-            "rate limits cannot drop messages or apply per key; set `rate_limit` next to a sink's \
+            "rate limits cannot drop messages or apply per key. Set `rate_limit` next to a sink's \
          `config`, and excess messages wait in the buffer"
                 .to_owned(),
         );
@@ -392,7 +392,7 @@ pub(super) fn validator(settings: LegacyConfig<'_>) -> Result<GraphFragment, Str
             "[]" | "array" | "slice" => json!({"type": "array"}),
             _ => {
                 return Err(format!(
-                    "unknown type `{kind}`; use a `validate` step with a JSON Schema"
+                    "unknown type `{kind}`. Use a `validate` step with a JSON Schema"
                 ));
             }
         };

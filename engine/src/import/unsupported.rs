@@ -14,46 +14,46 @@ pub(super) const COUNTERS_RESET_REMARK: &str = "counts from Go Hermod are not im
 const TRANSFORMATIONS: &[(&str, &str)] = &[
     (
         "ai_enrichment",
-        "Hermod does not call AI models; send messages to your own service with an `http` sink, \
+        "Hermod does not call AI models. Send messages to your own service with an `http` sink, \
          or fetch its response with a `lookup` step",
     ),
     (
         "ai_mapper",
-        "Hermod does not call AI models; map the fields explicitly with a program in a `mapping` step",
+        "Hermod does not call AI models. Map the fields explicitly with a program in a `mapping` step",
     ),
     (
         "execute_sql",
-        "steps cannot have side effects; write to the database with a sink, or read from it \
+        "steps cannot have side effects. Write to the database with a sink, or read from it \
          with a `lookup` step",
     ),
     (
         "fuzzy_lookup",
-        "fuzzy matching is not supported; normalize the values with a `mapping` step, then \
+        "fuzzy matching is not supported. Normalize the values with a `mapping` step, then \
          match them with a `lookup` step",
     ),
     (
         "join",
-        "messages cannot store values for later messages; use a `join` step to combine messages \
+        "messages cannot store values for later messages. Use a `join` step to combine messages \
          from two branches, or a `lookup` step to enrich them from a database",
     ),
     (
         "scd",
-        "row history is a sink feature; send the messages to a `postgres`, `mysql` or `sqlite` \
+        "row history is a sink feature. Send the messages to a `postgres`, `mysql` or `sqlite` \
          sink for that table, with `history: {}` in its `config`",
     ),
     (
         "stat_validator",
-        "values cannot be compared with earlier messages; check the field against fixed bounds \
+        "values cannot be compared with earlier messages. Check the field against fixed bounds \
          with a `filter` or `validate` step",
     ),
     (
         "term_extraction",
-        "term extraction is not supported; use `parse_regex` in a `mapping` step to extract \
+        "term extraction is not supported. Use `parse_regex` in a `mapping` step to extract \
          text that matches a pattern",
     ),
     (
         "wasm",
-        "step plugins are not supported; rewrite the plugin as a program in a `mapping` step",
+        "step plugins are not supported. Rewrite the plugin as a program in a `mapping` step",
     ),
 ];
 
@@ -62,7 +62,7 @@ pub(super) fn transformation(kind: &str) -> String {
     match TRANSFORMATIONS.iter().find(|(name, _)| *name == kind) {
         Some((_, hint)) => format!("`{kind}` has no equivalent: {hint}"),
         None => format!(
-            "unknown transformation `{kind}`, which Go Hermod treats as a no-op; remove it or \
+            "unknown transformation `{kind}`, which Go Hermod treats as a no-op. Remove it or \
              replace it with the intended step"
         ),
     }
@@ -70,7 +70,7 @@ pub(super) fn transformation(kind: &str) -> String {
 
 /// Explains why a step cannot be imported.
 pub(super) fn node(kind: &str) -> String {
-    format!("unknown step type `{kind}`; remove it or replace it with the intended step")
+    format!("unknown step type `{kind}`. Remove it or replace it with the intended step")
 }
 
 /// Suggests a replacement for a windowed aggregate that writes its running result into every

@@ -86,7 +86,7 @@ fn extract_rate_limits(
             if bypassing.contains(&index) {
                 let message = format!(
                     "sink `{}` has no rate limit, because some of its messages bypass the limit \
-                     step; set `rate_limit` next to its `config`",
+                     step. Set `rate_limit` next to its `config`",
                     step.ref_id
                 );
                 remarks.left_out(workflow_pointer, message);

@@ -130,7 +130,7 @@ enum KeyLookup {
 /// Reason why it is unknown whether a request is new.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum KeyLookupError {
-    #[error("its idempotency keys are still being loaded; try again")]
+    #[error("its idempotency keys are still being loaded. Try again")]
     Loading,
     #[error("idempotency keys arrive faster than they can be indexed")]
     Overloaded,

@@ -43,7 +43,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SubmitError {
     /// The buffer is full; nothing was stored (I8).
-    #[error("the buffer is full; try again later")]
+    #[error("the buffer is full. Try again later")]
     Full {
         /// How long to wait before retrying.
         retry_after: Duration,
@@ -64,7 +64,7 @@ pub enum SubmitError {
         reason: String,
     },
     /// The messages may or may not have been stored; resend them with the same ID (I7).
-    #[error("the outcome is unknown; resend the messages with the same ID")]
+    #[error("the outcome is unknown. Resend the messages with the same ID")]
     Unknown,
 }
 
@@ -165,7 +165,7 @@ impl IngressGate {
         match self.state.load(Ordering::SeqCst) {
             OPEN => Ok(token),
             WAITING => Err(SubmitError::NotRunning {
-                reason: "its sinks are being tested; try again".to_owned(),
+                reason: "its sinks are being tested. Try again".to_owned(),
             }),
             _ => Err(SubmitError::Draining),
         }

@@ -92,7 +92,7 @@ impl OversizedMessageHandler {
         );
         let Some(dead_letters) = &self.dead_letters else {
             return Err(StopReason::failed(format!(
-                "{reason}; to continue without it, set `on_oversized: dead_letter` next to the \
+                "{reason}. To continue without it, set `on_oversized: dead_letter` next to the \
                  source's `config`"
             )));
         };

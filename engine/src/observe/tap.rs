@@ -42,7 +42,7 @@ pub enum TapError {
     #[error("the workflow has stopped")]
     Ended,
     /// The workflow has too many open taps.
-    #[error("the workflow already has {SUBSCRIBERS_MAX} open taps; close one and try again")]
+    #[error("the workflow already has {SUBSCRIBERS_MAX} open taps. Close one and try again")]
     TooMany,
 }
 

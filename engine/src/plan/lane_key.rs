@@ -72,7 +72,7 @@ impl LaneKey {
             ("key", _) => Ok(Self::Key),
             ("id", _) => Ok(Self::Id),
             (_, Some(name)) => Ok(Self::Metadata(name.to_owned())),
-            _ => Err(format!("`{text}` is not a valid key; use {VALID_FORMS}")),
+            _ => Err(format!("`{text}` is not a valid key. Use {VALID_FORMS}")),
         }
     }
 

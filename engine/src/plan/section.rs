@@ -305,7 +305,7 @@ pub(crate) fn escape(key: &str) -> String {
 pub(crate) fn check_label(id: &str, pointer: &str, report: &mut ValidationReport) {
     if id.len() > LABEL_BYTES_MAX || id.chars().any(char::is_control) {
         let message = format!(
-            "is not a valid ID; use at most {LABEL_BYTES_MAX} bytes and no control characters"
+            "is not a valid ID. Use at most {LABEL_BYTES_MAX} bytes and no control characters"
         );
         report.error(pointer, message);
     }

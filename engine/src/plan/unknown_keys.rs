@@ -31,7 +31,7 @@ pub(super) fn describe(key: &str, known: &[&str], common: &[&str]) -> String {
         .find(|(name, meant)| *name == key && valid.contains(meant));
     let synonym = synonym.map(|(_, meant)| *meant);
     if let Some(suggestion) = synonym.or_else(|| nearest(key, valid.iter().copied())) {
-        return format!("unknown key `{key}`; did you mean `{suggestion}`?");
+        return format!("unknown key `{key}`. Did you mean `{suggestion}`?");
     }
     if valid.is_empty() {
         return format!("unknown key `{key}`");

@@ -173,7 +173,7 @@ impl ComputeThread {
             .stack_size(STACK_BYTES);
         thread.spawn(run).map_err(|error| {
             StopReason::failed(format!(
-                "cannot start a compute thread: {error}; raise the thread or memory limit"
+                "cannot start a compute thread: {error}. Raise the thread or memory limit"
             ))
         })?;
         Ok(Self { jobs, id })

@@ -40,13 +40,13 @@ static UPDATE_LOCK: Mutex<()> = Mutex::new(());
 #[derive(Debug, thiserror::Error)]
 pub enum ResendJobError {
     /// The sequence numbers refer to another buffer.
-    #[error("the messages are not in the workflow's current buffer; list them again")]
+    #[error("the messages are not in the workflow's current buffer. List them again")]
     OtherBuffer,
     /// The request names an unknown sink.
     #[error("the workflow has no sink `{0}`")]
     NoSink(String),
     /// A workflow has one job at a time.
-    #[error("messages are already being resent; wait for that job or cancel it")]
+    #[error("messages are already being resent. Wait for that job or cancel it")]
     Busy,
     /// The job could not be stored.
     #[error(transparent)]

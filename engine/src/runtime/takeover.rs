@@ -42,7 +42,7 @@ pub enum StartError {
     /// A sink was removed from the workflow while it still had a backlog.
     #[error(
         "sink `{sink}` was removed from the workflow but still has a backlog of {backlog} \
-         messages; restore the sink, or discard its backlog explicitly by name"
+         messages. Restore the sink, or discard its backlog explicitly by name"
     )]
     RemovedSink {
         /// ID of the sink.

@@ -173,7 +173,7 @@ impl Transition {
             return Err(StartError::Corrupt {
                 name: keys::buffer(workflow),
                 reason: format!(
-                    "has {} undelivered messages; run the workflow with `buffer: {{ type: file }}` \
+                    "has {} undelivered messages. Run the workflow with `buffer: {{ type: file }}` \
                      until they are delivered",
                     left.messages()
                 ),
@@ -234,7 +234,7 @@ impl Transition {
             .find_map(|(id, _)| {
                 let kind = step_moved_before(&running, &plan.graph, id)?;
                 Some(format!(
-                    "a `{kind}` step moves in front of `{id}`, whose messages would then miss it; add it there \
+                    "a `{kind}` step moves in front of `{id}`, whose messages would then miss it. Add it there \
                      first, and remove the one after `{id}` once they have passed"
                 ))
             })

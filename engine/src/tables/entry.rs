@@ -186,4 +186,4 @@ impl TableEntry {
 }
 
 pub(super) const DEAD_LETTERS_REASON: &str =
-    "some of its changes are dead letters; fix the cause and replay them";
+    "some of its changes are dead letters. Fix the cause and replay them";

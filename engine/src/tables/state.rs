@@ -406,7 +406,7 @@ impl TrackerState {
     pub(super) fn record_verification(&mut self, table: &str, verification: TableVerification) {
         let (sink, outcome) = (verification.sink.clone(), verification.outcome);
         let reason = match verification.differences {
-            0 => "a verification found that the copy differs; see its results".to_owned(),
+            0 => "a verification found that the copy differs. See its results".to_owned(),
             1 => "a verification found 1 row that differs".to_owned(),
             rows => format!("a verification found {rows} rows that differ"),
         };

@@ -133,7 +133,7 @@ pub fn apply_connection(
             problems.add(
                 format!("/config/{}", escape(key)),
                 format!(
-                    "`{key}` belongs to connection `{id}`; set it there, or remove `connection`"
+                    "`{key}` belongs to connection `{id}`. Set it there, or remove `connection`"
                 ),
             );
         }
@@ -316,7 +316,7 @@ fn undefined(name: &Value, connections: &[Value]) -> String {
             .iter()
             .map(|known| ConnectorRef::from(known).id().unwrap_or_default()),
     ) {
-        Some(id) => format!("there is no connection `{name}`; did you mean `{id}`?"),
-        None => format!("there is no connection `{name}`; define it under `connections`"),
+        Some(id) => format!("there is no connection `{name}`. Did you mean `{id}`?"),
+        None => format!("there is no connection `{name}`. Define it under `connections`"),
     }
 }

@@ -30,7 +30,7 @@ pub(super) fn check_id(id: &str, pointer: &str, report: &mut ValidationReport) {
     let has_valid_start = id.starts_with(|c: char| c.is_ascii_alphanumeric());
     if id.len() > ID_BYTES_MAX || !has_valid_start || !id.chars().all(is_allowed) {
         let message = format!(
-            "ID `{id}` is invalid; use up to {ID_BYTES_MAX} letters, digits, `-`, `_` or `.`, \
+            "ID `{id}` is invalid. Use up to {ID_BYTES_MAX} letters, digits, `-`, `_` or `.`, \
              starting with a letter or digit"
         );
         report.error(pointer, message);
@@ -316,7 +316,7 @@ fn prepare_config(
         let pointer = format!("{}/{}", section.pointer_to("config"), escape(key));
         report.error(
             pointer,
-            format!("unknown key `{key}`; did you mean `{setting}`, next to `type`?"),
+            format!("unknown key `{key}`. Did you mean `{setting}`, next to `type`?"),
         );
         false
     });
@@ -434,7 +434,7 @@ impl<'a> ConnectorFields<'a> {
         }
         if section.flag("active", report) == Some(false) {
             let message =
-                format!("`active` has no effect on a {role}; set it on the workflow instead");
+                format!("`active` has no effect on a {role}. Set it on the workflow instead");
             report.warn(section.pointer_to("active"), message);
         }
         let kind = section.required("type", report);

@@ -255,14 +255,14 @@ fn check_stateful_operators(
         };
         if matches!(buffer, BufferPlan::Ring { .. }) {
             let message = format!(
-                "step `{}` has state that must survive a restart, but a `ring` buffer is in memory; use `file`",
+                "step `{}` has state that must survive a restart, but a `ring` buffer is in memory. Use `file`",
                 step.id
             );
             report.error("/workflow/buffer/type", message);
         }
         if sinks.iter().any(|sink| **sink == *step.id) {
             let message = format!(
-                "`{}` is also the ID of a sink; give the `{kind}` step a different ID",
+                "`{}` is also the ID of a sink. Give the `{kind}` step a different ID",
                 step.id
             );
             report.error("/workflow/nodes", message);
@@ -314,7 +314,7 @@ fn merge_sources(
             .any(|(_, earlier)| earlier.id == plan.id)
         {
             let message = format!(
-                "source `{}` is already used by another step; add more edges from that step instead",
+                "source `{}` is already used by another step. Add more edges from that step instead",
                 plan.id
             );
             report.error(&*pointer, message);
@@ -429,7 +429,7 @@ fn sink_options(
     {
         report.warn(
             format!("{}/dead_letter_after", declared.pointer),
-            "has no effect on a queue; use `max_receives`",
+            "has no effect on a queue. Use `max_receives`",
         );
     } else if dead_letter_after_ms.is_some() && lanes.is_none() {
         let message = "has no effect, because this sink writes all messages in one order";

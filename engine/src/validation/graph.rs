@@ -221,7 +221,7 @@ fn step_with_reference(
     };
     if let (kind @ ("source" | "sink"), "") = (text("type"), text("ref_id")) {
         let message =
-            format!("`ref_id` is missing; set it to the ID of the {kind} that this step refers to");
+            format!("`ref_id` is missing. Set it to the ID of the {kind} that this step refers to");
         report.error(section.pointer_to("ref_id"), message);
     }
     node

@@ -92,7 +92,7 @@ fn ineligible_reason(
     }
     if used.contains(id.as_str()) {
         return Some(format!(
-            "sink `{id}` already receives messages directly; choose a sink that no step uses"
+            "sink `{id}` already receives messages directly. Choose a sink that no step uses"
         ));
     }
     if let Some(owner) = owner {
@@ -102,6 +102,6 @@ fn ineligible_reason(
     }
     let key = member.settings.first_key()?;
     Some(format!(
-        "`{key}` has no effect on group member `{id}`; set it on the group instead"
+        "`{key}` has no effect on group member `{id}`. Set it on the group instead"
     ))
 }

@@ -26,7 +26,7 @@ pub(super) fn read(
     let id_field = settings.text("id_field", report);
     settings.check_unread_keys(&UnparsedKeys::NONE, report);
     if enabled && matches!(buffer, BufferPlan::Ring { .. }) {
-        let message = "a `ring` buffer is in memory and cannot store idempotency keys; use a \
+        let message = "a `ring` buffer is in memory and cannot store idempotency keys. Use a \
                        buffer of type `file`, `cluster`, `nats` or `kafka`";
         report.error(settings.pointer(), message);
     }

@@ -60,7 +60,7 @@ pub(crate) const WORKFLOW: UnparsedKeys = UnparsedKeys {
         ),
         (
             "dry_run",
-            "dry runs are not supported yet; use `hermod validate`",
+            "dry runs are not supported yet. Use `hermod validate`",
         ),
         ("cron", "schedules are not supported yet"),
         (
@@ -137,7 +137,7 @@ pub(crate) const MOVED_FROM_SINK: &[(&str, &str)] = &[
     ),
     (
         "retry_intervals",
-        "a list of intervals is not supported yet; use `retry: {interval: …, interval_max: …}` next to `config`",
+        "a list of intervals is not supported yet. Use `retry: {interval: …, interval_max: …}` next to `config`",
     ),
     ("backpressure_buffer", BACKPRESSURE),
     ("backpressure_strategy", BACKPRESSURE),
@@ -149,11 +149,11 @@ pub(crate) const MOVED_FROM_SINK: &[(&str, &str)] = &[
     ("circuit_cool_off", BREAKER),
     (
         "shard_count",
-        "belongs next to `config`: `lanes: …`; set the partitioning key on the workflow with `shard_key: …`",
+        "belongs next to `config`: `lanes: …`. Set the partitioning key on the workflow with `shard_key: …`",
     ),
     (
         "shard_key_meta",
-        "belongs at the workflow level, under the same name; to partition by message ID, set \
+        "belongs at the workflow level, under the same name. To partition by message ID, set \
          `shard_key: \"@id\"` there",
     ),
 ];

@@ -37,7 +37,7 @@ pub(super) fn read(
     let key = section.text(SHARD_KEY, report);
     let metadata_key = section.text(SHARD_KEY_META, report);
     if key.is_some() && metadata_key.is_some() {
-        let message = format!("conflicts with `{SHARD_KEY}`; set only one of them");
+        let message = format!("conflicts with `{SHARD_KEY}`. Set only one of them");
         report.error(section.pointer_to(SHARD_KEY_META), message);
     }
     let metadata_key = metadata_key.map(|name| format!("@metadata.{name}"));
@@ -106,7 +106,7 @@ impl ShardingSettings {
         if let Some(reason) = ineligible_reason(plan, key, !sink.settings.format.is_empty()) {
             let id = &sink.id;
             let message = format!(
-                "sink `{id}` cannot have {count} lanes: {reason}; set `{LANES}: 1` next to its `config`"
+                "sink `{id}` cannot have {count} lanes: {reason}. Set `{LANES}: 1` next to its `config`"
             );
             report.error(pointer, message);
             return None;

@@ -37,13 +37,13 @@ pub(super) fn warn_of_literal_references(
                 if is_plain_string(schema.into()) {
                     let message = format!(
                         "`{key}` is used literally, because only options marked \"secret\" resolve \
-                         `${{env:…}}` and `${{file:…}}`; write the value out"
+                         `${{env:…}}` and `${{file:…}}`. Write the value out"
                     );
                     report.warn(pointer, message);
                 } else if Secret::new(text).literal().is_some() {
                     let message = format!(
                         "`{key}` is used literally, because a reference is resolved only if it is \
-                         the entire value of a secret; put the entire value in the variable or file"
+                         the entire value of a secret. Put the entire value in the variable or file"
                     );
                     report.warn(pointer, message);
                 }
@@ -114,12 +114,12 @@ pub(super) fn warn_of_shell_syntax(value: &Value, pointer: &str, report: &mut Va
             report.warn(pointer, message);
         }
         Value::String(text) if text.starts_with("~/") && is_path_option(pointer) => {
-            let message = "`~` is not expanded, so this path is in a directory named `~`; write \
+            let message = "`~` is not expanded, so this path is in a directory named `~`. Write \
                            the path out";
             report.warn(pointer, message);
         }
         Value::String(text) if text.contains('*') && pointer.ends_with("/local_path") => {
-            let message = "`local_path` does not expand wildcards; set it to the directory, and \
+            let message = "`local_path` does not expand wildcards. Set it to the directory, and \
                            select the files with `pattern`";
             report.warn(pointer, message);
         }
@@ -179,7 +179,7 @@ pub(super) fn warn_of_unwritable_deletes(bundle: &Value, report: &mut Validation
         };
         if sink.kind() == "file" && sink.encode().is_null() && is_fed_by_cdc(sink) {
             let message = format!(
-                "a delete from the CDC source has no payload, so it becomes {outcome}; set \
+                "a delete from the CDC source has no payload, so it becomes {outcome}. Set \
                  `format: json`, or filter on `@operation`"
             );
             report.warn(format!("/sinks/{index}/config"), message);
@@ -194,7 +194,7 @@ pub(super) fn warn_of_windows_without_unit(bundle: &Value, report: &mut Validati
         for key in ["size", "gap"] {
             if let Some(number @ 1..1_000) = step.config()[key].as_u64() {
                 let message = format!(
-                    "a number without a unit means milliseconds; write `{number}s` for seconds, or \
+                    "a number without a unit means milliseconds. Write `{number}s` for seconds, or \
                      `{number}ms` if that is intended"
                 );
                 report.warn(format!("/workflow/nodes/{index}/config/{key}"), message);

@@ -38,7 +38,7 @@ pub(super) fn check(plan: &ExecutionPlan, edition: Edition, report: &mut Validat
         let name = queue.name;
 
         if matches!(plan.buffer, BufferPlan::Ring { .. }) {
-            report.error("/workflow/buffer/type", format!("queue `{name}` keeps its messages in the buffer, but a `ring` is in memory; use `file`"));
+            report.error("/workflow/buffer/type", format!("queue `{name}` keeps its messages in the buffer, but a `ring` is in memory. Use `file`"));
         }
         if plan.options_of(&sink.id).rate_limit.is_some() {
             report.error(

@@ -74,7 +74,7 @@ fn read_definition(
         let kinds = SchemaKind::ALL.map(SchemaKind::as_str).join("`, `");
         report.error(
             section.pointer(),
-            format!("the schema type is missing; use one of `{kinds}`"),
+            format!("the schema type is missing. Use one of `{kinds}`"),
         );
         return None;
     };
@@ -128,7 +128,7 @@ pub(super) fn read(
         (None, Some(kind)) => SchemaDefinition::new(kind, text_of(schema_value)),
         (None, None) => {
             let kinds = SchemaKind::ALL.map(SchemaKind::as_str).join("`, `");
-            let message = format!("`schema_type` is missing; use one of `{kinds}`");
+            let message = format!("`schema_type` is missing. Use one of `{kinds}`");
             report.error(section.pointer(), message);
             return None;
         }
@@ -169,7 +169,7 @@ fn find<'a>(
     let version: Option<u64> = pinned.parse().ok();
     if !pinned.is_empty() && version.is_none() {
         let message =
-            format!("`{pinned}` is not a version number; use the form `{REGISTRY_PREFIX}{name}@3`");
+            format!("`{pinned}` is not a version number. Use the form `{REGISTRY_PREFIX}{name}@3`");
         report.error(pointer, message);
         return None;
     }
@@ -185,8 +185,8 @@ fn find<'a>(
         let hint = suggestion
             .filter(|suggestion| *suggestion != name)
             .map_or_else(
-                || "; register it, or include it in the bundle's `schemas`".to_owned(),
-                |suggestion| format!("; did you mean `{suggestion}`?"),
+                || ". Register it, or include it in the bundle's `schemas`".to_owned(),
+                |suggestion| format!(". Did you mean `{suggestion}`?"),
             );
         report.error(
             pointer,

@@ -56,7 +56,7 @@ fn parse_cron(text: &str) -> Result<Cron, String> {
     let parser = CronParser::builder().fixed_time_rule(FixedTimeRule::NoWildcard);
     parser.build().parse(text.trim()).map_err(|_| {
         format!(
-            "`{text}` is not a valid cron expression; use minute, hour, day, month and weekday, as \
+            "`{text}` is not a valid cron expression. Use minute, hour, day, month and weekday, as \
              in `0 3 * * *`"
         )
     })
@@ -75,7 +75,7 @@ pub(super) fn read(
     let zone = settings.text("timezone", report).unwrap_or("UTC").trim();
     if TimeZone::get(zone).is_err() {
         let message =
-            format!("unknown time zone `{zone}`; use an IANA name such as `Europe/Berlin`");
+            format!("unknown time zone `{zone}`. Use an IANA name such as `Europe/Berlin`");
         report.error(settings.pointer_to("timezone"), message);
     }
     let repair = settings.flag("repair", report).unwrap_or(false);

@@ -136,10 +136,10 @@ fn read_acknowledge(
     let requested = requested.map(|requested| requested.trim().to_ascii_lowercase());
     let message = match requested.as_deref() {
         Some(REPLICATED) if !is_replicated => {
-            "`replicated` requires a buffer of type `cluster`, `nats` or `kafka`; use `durable`"
+            "`replicated` requires a buffer of type `cluster`, `nats` or `kafka`. Use `durable`"
         }
         Some("durable") if is_remote => {
-            "a remote buffer confirms messages before they are on disk; use `replicated`"
+            "a remote buffer confirms messages before they are on disk. Use `replicated`"
         }
         _ => {
             let mut options = vec![("delivered", AcknowledgmentLevel::Delivered)];
@@ -181,7 +181,7 @@ fn read_buffer(
     if kind.is_none() && buffer.value("type").is_none() {
         report.error(
             buffer.pointer(),
-            "`type` is missing; use `file`, `cluster`, `ring`, `nats` or `kafka`",
+            "`type` is missing. Use `file`, `cluster`, `ring`, `nats` or `kafka`",
         );
     }
 
@@ -252,7 +252,7 @@ impl WorkflowSettings {
             // I1: data that is only in memory is not durable.
             report.error(
                 "/workflow/buffer/type",
-                "a `ring` buffer is in memory and does not support `acknowledge: durable`; use \
+                "a `ring` buffer is in memory and does not support `acknowledge: durable`. Use \
                  `file` or `acknowledge: delivered`",
             );
         }

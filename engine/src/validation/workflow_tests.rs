@@ -219,7 +219,7 @@ fn parse_test(
         let Value::Array(payloads) = payloads else {
             report.error(
                 expect_pointer,
-                "must be an array of payloads; use `[]` to expect none",
+                "must be an array of payloads. Use `[]` to expect none",
             );
             continue;
         };

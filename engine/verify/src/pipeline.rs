@@ -323,7 +323,7 @@ impl Barrier {
         };
         format!(
             "{cause} and has made no progress for {} s, so differences cannot be told from changes \
-             in flight; verify again once it has caught up",
+             in flight. Verify again once it has caught up",
             self.stall_timeout.as_secs()
         )
     }

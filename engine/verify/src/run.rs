@@ -68,7 +68,7 @@ pub async fn verify(
     };
     let builder = thread::Builder::new().name("hermod-verify".to_owned());
     let result = match builder.stack_size(STACK_BYTES).spawn(work) {
-        Ok(_) => (result.await).unwrap_or_else(|_| Err("it crashed; see the log".to_owned())),
+        Ok(_) => (result.await).unwrap_or_else(|_| Err("it crashed. See the log".to_owned())),
         Err(error) => Err(format!("cannot start a thread: {error}")),
     };
     verification.update(|verification| match result {
@@ -266,7 +266,7 @@ fn list_comparisons(
     }
     if comparisons.len() > COMPARISONS_MAX {
         return Err(format!(
-            "it would compare {} tables, but the maximum is {COMPARISONS_MAX}; select tables or sinks",
+            "it would compare {} tables, but the maximum is {COMPARISONS_MAX}. Select tables or sinks",
             comparisons.len()
         ));
     }

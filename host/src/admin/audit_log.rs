@@ -161,7 +161,7 @@ impl<'a> LocalAuditLog<'a> {
                 append_pending(directory, &entry).map_err(|error| {
                     let message = format!("`{}`: {error}", directory.join(PENDING_FILE).display());
                     CommandError::new(ErrorCode::DirectoryUnusable, message).with_hint(
-                        "nothing was changed; start the node so that it imports the pending \
+                        "nothing was changed. Start the node so that it imports the pending \
                          audit entries, then try again",
                     )
                 })

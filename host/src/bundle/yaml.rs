@@ -151,7 +151,7 @@ impl<'a> YamlValueBuilder<'a> {
             };
             let child = child_pointer(pointer, &name);
             if name == "<<" {
-                let message = "merge keys (`<<`) are not supported; repeat the values explicitly";
+                let message = "merge keys (`<<`) are not supported. Repeat the values explicitly";
                 return Err(DocumentSyntaxError::at_key(line, child, message));
             }
             if fields.contains_key(&name) {
@@ -237,7 +237,7 @@ fn core_tag(tag: &Tag) -> Option<&str> {
 
 /// Rewords the parser's errors for common mistakes, which it describes in terms of its grammar.
 fn syntax_error(text: &str, error: &ScanError) -> DocumentSyntaxError {
-    const TAB: &str = "this line is indented with a tab; indent with spaces";
+    const TAB: &str = "this line is indented with a tab. Indent with spaces";
     let (line, parser_message) = (error.marker().line(), error.info());
     let (line, message) = match error.kind() {
         ErrorKind::TabInBlockIndentation
@@ -247,19 +247,19 @@ fn syntax_error(text: &str, error: &ScanError) -> DocumentSyntaxError {
         ErrorKind::TabInPlainScalar => (next_tab_indented_line(text, line).unwrap_or(line), TAB),
         ErrorKind::ExpectedBlockMappingKey => (
             line,
-            "expected a key; check that this line is indented like the other keys of its object",
+            "expected a key. Check that this line is indented like the other keys of its object",
         ),
         ErrorKind::ExpectedBlockSequenceEntry => (
             line,
-            "expected a list item; check that this line is indented like the other items of its list",
+            "expected a list item. Check that this line is indented like the other items of its list",
         ),
         ErrorKind::MappingValueNotAllowed => (
             line,
-            "unexpected `:`; check this line's indentation, and quote any value that contains `: `",
+            "unexpected `:`. Check this line's indentation, and quote any value that contains `: `",
         ),
         _ if is_at_unquoted_reference(text, error) => (
             line,
-            "`${…}` must be quoted inside `{ }` or `[ ]`; put quotes around the value, as in `\"${env:NAME}\"`",
+            "`${…}` must be quoted inside `{ }` or `[ ]`. Put quotes around the value, as in `\"${env:NAME}\"`",
         ),
         _ => (line, parser_message.as_str()),
     };
@@ -354,9 +354,9 @@ mod tests {
     #[test]
     fn common_syntax_errors_name_the_line_and_the_fix() {
         for (text, line, fix) in [
-            ("a:\n  b: c\n\td: 1\n", 3, "indent with spaces"),
-            ("a:\n  b: c\n\t\n\n \td: 1\n", 5, "indent with spaces"),
-            ("a:\n\tb: 1\n", 2, "indent with spaces"),
+            ("a:\n  b: c\n\td: 1\n", 3, "Indent with spaces"),
+            ("a:\n  b: c\n\t\n\n \td: 1\n", 5, "Indent with spaces"),
+            ("a:\n\tb: 1\n", 2, "Indent with spaces"),
             ("a:\n  b:\n    - {c: 1}\n   d: 1\n", 4, "indented like"),
             ("a:\n  b: c\n    d: 1\n", 3, "this line's indentation"),
             ("a: b: c\n", 1, "quote any value"),

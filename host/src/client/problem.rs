@@ -92,7 +92,7 @@ impl ServerErrorResponse<'_> {
         };
         let retry_after = self.headers.get(RETRY_AFTER);
         if let Some(seconds) = retry_after.and_then(|retry_after| retry_after.to_str().ok()) {
-            message += &format!("; retry in {seconds} s");
+            message += &format!(". Retry in {seconds} s");
         }
         let details = errors.iter().map(|problem| detail(problem, origin));
         let details = details.collect();

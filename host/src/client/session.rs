@@ -50,7 +50,7 @@ impl PasswordSession {
         };
         let (response, headers) = result.map_err(|failure| match failure.code {
             ErrorCode::SignIn => failure.with_hint(
-                "check the username and password; if the platform has no users yet, run `hermod setup` first",
+                "check the username and password. If the platform has no users yet, run `hermod setup` first",
             ),
             _ => failure,
         })?;

@@ -19,7 +19,7 @@ pub(super) fn check(config: &NodeConfig, errors: &mut ConfigErrors) {
     let shared = config.ingress_listen.filter(|address| address.port() != 0);
     if let Some(address) = shared.filter(|_| shared == config.metrics_listen) {
         let message = format!(
-            "`ingress_listen` and `metrics_listen` are both `{address}`; use a different port for each"
+            "`ingress_listen` and `metrics_listen` are both `{address}`. Use a different port for each"
         );
         errors.push_at("metrics_listen", message);
     }

@@ -76,10 +76,10 @@ fn wrong_format_message(file: &str, text: &str) -> Option<String> {
     Some(if is_workflow {
         format!(
             "{file}: this looks like a workflow document, but `--config` takes node settings in \
-             TOML; use `hermod run {file}`"
+             TOML. Use `hermod run {file}`"
         )
     } else {
-        format!("{file}: node settings must be in TOML; write each as `key = value`")
+        format!("{file}: node settings must be in TOML. Write each as `key = value`")
     })
 }
 

@@ -340,7 +340,7 @@ pub(crate) static KEYS: &[ConfigKey] = &[
         "TIME",
         "620s",
         KeyScope::Serve,
-        "How long a connection may stay idle between requests; set it higher than the idle \
+        "How long a connection may stay idle between requests. Set it higher than the idle \
          timeout of your load balancer",
     ),
     key(

@@ -147,7 +147,7 @@ pub(super) fn idempotency_ttl(text: &str) -> Result<Duration, String> {
 
 pub(super) fn address(text: &str) -> Result<IpAddr, String> {
     text.parse().map_err(|_| {
-        "expected an IP address without a port, such as 127.0.0.1; set the port with `port`"
+        "expected an IP address without a port, such as 127.0.0.1. Set the port with `port`"
             .to_owned()
     })
 }

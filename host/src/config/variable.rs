@@ -126,7 +126,7 @@ impl fmt::Display for UnknownVariable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "`{}` is not a configuration key", self.name)?;
         if let Some(key) = self.suggestion {
-            write!(f, "; did you mean `{}`?", key.variable())?;
+            write!(f, ". Did you mean `{}`?", key.variable())?;
         } else if let Some(hint) = legacy_hint(without_prefix(&self.name)) {
             write!(f, "; {hint}")?;
         }
@@ -283,7 +283,7 @@ mod tests {
         let unknown = classify(&[("HERMOD_DATADIR", "x"), ("HERMOD_PROT", "1")]).unknown;
         assert_eq!(
             unknown[0].to_string(),
-            "`HERMOD_DATADIR` is not a configuration key; did you mean `HERMOD_DATA_DIR`?"
+            "`HERMOD_DATADIR` is not a configuration key. Did you mean `HERMOD_DATA_DIR`?"
         );
         assert!(unknown[0].resembles_location_key() && !unknown[1].resembles_location_key());
         let unknown = classify(&[

@@ -98,7 +98,7 @@ impl RunSummary {
         if self.dead_letters > 0 && !logging::writes_json() {
             let open = progress::count(self.dead_letters, "open dead letter");
             progress::note(format!(
-                "{open}; run `hermod dlq list --data-dir {directory}`"
+                "{open}. Run `hermod dlq list --data-dir {directory}`"
             ));
         }
     }

@@ -217,7 +217,7 @@ impl NotificationSender {
                 let result = timeout(TIMEOUT, email::send(notification, settings)).await;
                 result.unwrap_or_else(|_| {
                     Err(format!(
-                        "the mail server did not accept the message within {} s; check `smtp_host`, `smtp_port` and `smtp_ssl`",
+                        "the mail server did not accept the message within {} s. Check `smtp_host`, `smtp_port` and `smtp_ssl`",
                         TIMEOUT.as_secs()
                     ))
                 })
@@ -267,7 +267,7 @@ impl NotificationSender {
             self.send(channel, notification, settings).await
         } else {
             let required = channel.required_settings().join("` and `");
-            Err(format!("not configured; set `{required}`"))
+            Err(format!("not configured. Set `{required}`"))
         };
         ChannelTestResult {
             channel,

@@ -75,7 +75,7 @@ pub fn check_transport(
         if let (Some(_), Some(name)) = (&tls.ca_file, legacy_ca_key) {
             problems.add(
                 "/tls/ca_file",
-                format!("conflicts with `{name}`; set only one of them"),
+                format!("conflicts with `{name}`. Set only one of them"),
             );
         }
     }
@@ -96,9 +96,9 @@ pub fn check_host(hosts: Option<&str>, problems: &mut ConfigProblems) {
     };
     let hosts = hosts.unwrap_or_default();
     if hosts.contains("://") {
-        problems.add("/host", "is a URL; move it to `connection_string`");
+        problems.add("/host", "is a URL. Move it to `connection_string`");
     } else if hosts.split(',').any(has_port) {
-        problems.add("/host", "includes a port; move the port to `port`");
+        problems.add("/host", "includes a port. Move the port to `port`");
     }
 }
 

@@ -14,7 +14,7 @@ use super::{
 };
 
 /// Builds the error for a failed connection to `address`. `hint` is appended and must be empty or
-/// start with a semicolon.
+/// start with its separator.
 pub fn connect_error(address: &str, hint: &str, error: io::Error) -> ConnectorError {
     let message = format!("cannot connect to `{address}`: {error}{hint}");
     ConnectorError::new(connect_error_kind(&error), message)
@@ -31,15 +31,15 @@ pub fn network_cause(error: &(dyn std::error::Error + 'static)) -> Option<ErrorC
     ErrorCause::of(error)
 }
 
-/// Returns the hint for a rejected server certificate. It starts with a semicolon.
+/// Returns the hint for a rejected server certificate. It starts with its separator.
 pub fn certificate_hint(problem: &CertificateError) -> &'static str {
     use CertificateError as E;
     match problem {
         E::NotValidForName | E::NotValidForNameContext { .. } => {
-            "; connect with a host name that the server's certificate lists"
+            ". Connect with a host name that the server's certificate lists"
         }
         E::Expired | E::ExpiredContext { .. } | E::NotValidYet | E::NotValidYetContext { .. } => {
-            "; renew the server's certificate, or correct this host's clock"
+            ". Renew the server's certificate, or correct this host's clock"
         }
         _ => {
             "; the server's certificate is not trusted: set `tls.ca_file` to the CA that signed it"

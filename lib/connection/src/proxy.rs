@@ -82,7 +82,7 @@ impl ProxySettings {
         }
         let Ok(url) = Url::parse(&self.url) else {
             let message =
-                "is not a valid URL; use `http://host:port`, `socks5://host:port` or `environment`";
+                "is not a valid URL. Use `http://host:port`, `socks5://host:port` or `environment`";
             problems.add(url_pointer, message);
             return;
         };
@@ -94,7 +94,7 @@ impl ProxySettings {
         }
         // I10: URLs appear in errors and logs, so they must not contain credentials.
         if !url.username().is_empty() || url.password().is_some() {
-            let message = "must not contain credentials; use `username` and `password` instead";
+            let message = "must not contain credentials. Use `username` and `password` instead";
             problems.add(format!("{pointer}/url"), message);
         }
     }

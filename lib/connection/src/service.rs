@@ -279,7 +279,7 @@ pub fn check_url(text: &str, schemes: [&str; 2], problems: &mut ConfigProblems) 
     }
     // I10: a URL that is written out is stored unencrypted.
     if !url.username().is_empty() || url.password().is_some() {
-        let message = "must not contain credentials; set `Authorization` in `headers` instead";
+        let message = "must not contain credentials. Set `Authorization` in `headers` instead";
         problems.add("/url", message);
     }
 }
@@ -314,7 +314,7 @@ pub fn check_auth(
     if auth.is_some() && names.any(|name| name.eq_ignore_ascii_case("authorization")) {
         problems.add(
             "/auth",
-            "conflicts with the `Authorization` header in `headers`; set only one of them",
+            "conflicts with the `Authorization` header in `headers`. Set only one of them",
         );
     }
 }

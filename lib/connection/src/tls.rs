@@ -76,7 +76,7 @@ pub fn build_client_config(
     let builder = match trust {
         ServerTrust::Platform => builder.with_platform_verifier().map_err(|error| {
             tls_error(
-                "cannot load the system trust store; install `ca-certificates` or configure a CA file",
+                "cannot load the system trust store. Install `ca-certificates` or configure a CA file",
                 error,
             )
         })?,

@@ -52,7 +52,7 @@ pub async fn open(
     let (stream, socket) = stream.map_err(|error| {
         let hint = match error.kind() {
             io::ErrorKind::ConnectionRefused => {
-                "; check that the server is running and that the host and port are correct"
+                ". Check that the server is running and that the host and port are correct"
             }
             _ => "",
         };

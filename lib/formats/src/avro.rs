@@ -105,7 +105,7 @@ impl Decoder for AvroPayloadDecoder {
             Some(codec) if !container::has_header(&data) => return codec.decode(message, out),
             None if !data.starts_with(container::MAGIC) => {
                 return Err(TransformError::new(
-                    "payload is not an Avro container file; set `schema` to decode it",
+                    "payload is not an Avro container file. Set `schema` to decode it",
                 ));
             }
             _ => {}

@@ -187,7 +187,7 @@ impl Decoder for CsvDecoding {
                 out.push_malformed(decoded, reason)?;
             } else if row.made.is_damaged {
                 let reason = format!(
-                    "line {line}: a field is not valid UTF-8; set `encoding` if the text uses another encoding"
+                    "line {line}: a field is not valid UTF-8. Set `encoding` if the text uses another encoding"
                 );
                 out.push_malformed(decoded, reason)?;
             } else if let Some(FieldCountMismatch { expected, found }) = row.made.mismatch {
@@ -209,7 +209,7 @@ impl Decoder for CsvDecoding {
         }
         if is_empty && self.has_header && looks_like_single_data_row(&bytes) {
             return Err(TransformError::new(
-                "the only line was treated as a header but contains numbers; set \
+                "the only line was treated as a header but contains numbers. Set \
                  `has_header: false` if it is a data row",
             ));
         }

@@ -295,7 +295,7 @@ impl DecoderOutput {
         if self.parts.len() >= Self::MESSAGES_MAX || self.bytes > Self::BYTES_MAX {
             let (max, mib) = (Self::MESSAGES_MAX, Self::BYTES_MAX >> 20);
             return Err(TransformError::new(format!(
-                "decodes to more than {max} messages or {mib} MiB; split it into smaller messages"
+                "decodes to more than {max} messages or {mib} MiB. Split it into smaller messages"
             )));
         }
         // I9: parsed JSON can be 50 times the size of its text, so large output is kept as text.

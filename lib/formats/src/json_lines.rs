@@ -80,7 +80,7 @@ impl Decoder for JsonLinesDecoding {
                 None if value.made.is_damaged => {
                     let line = value.line;
                     let reason = format!(
-                        "line {line}: a string is not valid UTF-8; set `encoding` if the text \
+                        "line {line}: a string is not valid UTF-8. Set `encoding` if the text \
                          uses another encoding"
                     );
                     out.push_malformed(decoded, reason)?;

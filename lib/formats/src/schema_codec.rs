@@ -50,7 +50,7 @@ pub(crate) fn normalize_settings(settings: &mut Map<String, Value>) -> Result<()
         if has_reference {
             problems.add(
                 format!("/{key}"),
-                "can refer to a file only in a workflow file; paste the schema here",
+                "can refer to a file only in a workflow file. Paste the schema here",
             );
         }
     }
@@ -126,7 +126,7 @@ pub(crate) fn encode(message: &mut Message, schema: &Schema) -> Result<Vec<u8>, 
     if let Some(column) = unchanged {
         return Err(TransformError::new(format!(
             "the source did not send the unchanged value of `{}`, and the format cannot omit a \
-             field; make the source send whole rows (REPLICA IDENTITY FULL), or drop the field",
+             field. Make the source send whole rows (REPLICA IDENTITY FULL), or drop the field",
             column.name
         )));
     }

@@ -122,7 +122,7 @@ impl Decoder for SyslogDecoder {
         let text = text.map_err(|error| TransformError::new(error.brief()))?;
         let text = str::from_utf8(&text).map_err(|_| {
             TransformError::new(
-                "the payload is not valid UTF-8; set `encoding` if it uses a different encoding",
+                "the payload is not valid UTF-8. Set `encoding` if it uses a different encoding",
             )
         })?;
         if text.trim().is_empty() {

@@ -85,7 +85,7 @@ impl Decoder for TextDecoding {
                     decoded.payload = error.into_bytes().into();
                     let line = line.line;
                     let reason = format!(
-                        "line {line}: invalid UTF-8; set `encoding` if the text uses a different encoding"
+                        "line {line}: invalid UTF-8. Set `encoding` if the text uses a different encoding"
                     );
                     out.push_malformed(decoded, reason)?;
                     continue;

@@ -182,7 +182,7 @@ fn write_metadata(message: &mut Message, updated: Option<&ObjectMap>) -> Result<
         let value = json::scalar_to_string(value);
         let value = value.ok_or_else(|| {
             format!(
-                "`%metadata.{name}` must be a string; convert it with `to_string` or `encode_json`"
+                "`%metadata.{name}` must be a string. Convert it with `to_string` or `encode_json`"
             )
         })?;
         message.metadata.set(name.as_str(), value);

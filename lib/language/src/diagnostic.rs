@@ -81,7 +81,7 @@ impl ProgramDiagnostic {
 fn describe_unhandled_error(expression: &str) -> String {
     if let Some(function) = called_function(expression) {
         return format!(
-            "unhandled error: `{function}` can fail; write `{function}!(…)` to fail the step when \
+            "unhandled error: `{function}` can fail. Write `{function}!(…)` to fail the step when \
              it does, or add a fallback: `{function}(…) ?? DEFAULT`"
         );
     }
@@ -91,8 +91,8 @@ fn describe_unhandled_error(expression: &str) -> String {
         .filter(|word| word.len() > 1 && word.starts_with('.'));
     let field = first_word.unwrap_or(".field");
     format!(
-        "unhandled error: this expression can fail, for example if a field has another type; \
-         convert the field first, as in `to_float!({field})` or `string!({field})`, or add a \
+        "unhandled error: this expression can fail, for example if a field has another type. \
+         Convert the field first, as in `to_float!({field})` or `string!({field})`, or add a \
          fallback: `(…) ?? DEFAULT`"
     )
 }

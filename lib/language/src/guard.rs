@@ -133,7 +133,7 @@ impl ProgramInstrumenter {
                 if may_be_text && !function.abort_on_error {
                     let name = &function.ident;
                     let message = format!(
-                        "`{name}` may return a string, which cannot be multiplied; convert it \
+                        "`{name}` may return a string, which cannot be multiplied. Convert it \
                          with `to_float` or `to_int`"
                     );
                     return Err(reject(&node, message));
@@ -146,7 +146,7 @@ impl ProgramInstrumenter {
                 return Err(reject(&node, "a string cannot be multiplied"));
             }
             Expr::Assignment(_) => {
-                let message = "an assignment cannot be multiplied; move it to its own line";
+                let message = "an assignment cannot be multiplied. Move it to its own line";
                 return Err(reject(&node, message));
             }
             _ => false,
@@ -164,14 +164,14 @@ impl ProgramInstrumenter {
     fn expression(&mut self, node: Node<Expr>, usage: ValueUsage) -> RewriteResult {
         if self.depth == DEPTH_MAX {
             let message = format!(
-                "expressions are nested more than {DEPTH_MAX} levels deep; assign some of them \
+                "expressions are nested more than {DEPTH_MAX} levels deep. Assign some of them \
                  to variables: `part = …`"
             );
             return Err(reject(&node, message));
         }
         if self.count == EXPRESSIONS_MAX {
             let message = format!(
-                "the program has more than {EXPRESSIONS_MAX} expressions; split it across several steps"
+                "the program has more than {EXPRESSIONS_MAX} expressions. Split it across several steps"
             );
             return Err(reject(&node, message));
         }
@@ -381,7 +381,7 @@ impl ProgramInstrumenter {
             return Err(InstrumentationError {
                 span,
                 message: format!(
-                    "function calls are nested more than {CALLS_MAX} levels deep; assign some \
+                    "function calls are nested more than {CALLS_MAX} levels deep. Assign some \
                      of them to variables: `part = …`"
                 ),
             });

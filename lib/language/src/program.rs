@@ -503,7 +503,7 @@ fn splice(
 
 fn not_an_object(actual: &str) -> ProgramRunError {
     ProgramRunError(format!(
-        "payload is {actual}, not a JSON object; use `%payload` to read it as a string"
+        "payload is {actual}, not a JSON object. Use `%payload` to read it as a string"
     ))
 }
 
@@ -591,7 +591,7 @@ fn check(
     let result = program.final_type_info().result;
     if purpose == ProgramPurpose::Condition && !result.is_boolean() {
         let message = format!(
-            "a condition must return a boolean, but this returns {}; add a comparison",
+            "a condition must return a boolean, but this returns {}. Add a comparison",
             result.kind()
         );
         diagnostics.push(ProgramDiagnostic::new(text, (0, text.len()), message));

@@ -32,7 +32,7 @@ impl SchemaViolation {
     /// Creates a violation for a document that exceeds a size limit.
     pub(crate) fn too_large(reason: &str) -> Self {
         Self::new(format!(
-            "{TOO_LARGE}: {reason}; split it into smaller messages"
+            "{TOO_LARGE}: {reason}. Split it into smaller messages"
         ))
     }
 

@@ -47,7 +47,7 @@ const AFTER_HELP: &str = "FILE is a bundle `{workflow, sources, sinks}` (*.json,
 pub(super) struct ApplyArgs {
     #[command(flatten)]
     client: ClientArgs,
-    /// Bundle files, or directories that contain them
+    /// Workflow files, or directories that contain them
     #[arg(short, long = "file", value_name = "FILE|DIR", required = true, num_args = 1..)]
     files: Vec<PathBuf>,
     /// Show the changes without applying them

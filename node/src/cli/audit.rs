@@ -92,7 +92,7 @@ fn print(page: &AuditPage) {
     });
     output::table(["TIME", "USER", "ACTION", "TARGET", "DETAILS"], rows);
     if page.next.is_some() {
-        output::line("more entries are available; increase --limit to see them");
+        output::line("more entries are available. Increase --limit to see them");
     }
 }
 

@@ -89,7 +89,7 @@ pub(super) fn run(
         let replicated = ReportedGroups::request(&config.data_dir).workflows();
         if !replicated.is_empty() {
             output::error_line(format!(
-                "not listed: the cluster buffer, which holds the data of {}; see \
+                "not listed: the cluster buffer, which holds the data of {}. See \
                  `hermod workflow status`",
                 name_workflows(&replicated)
             ));

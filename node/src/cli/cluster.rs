@@ -277,5 +277,5 @@ fn carry_over_buffer(
 
 fn recovery_failed(error: RaftRepairError) -> CommandError {
     CommandError::new(ErrorCode::Store, format!("{:#}", anyhow::Error::new(error)))
-        .with_hint("nothing was changed; try another surviving node")
+        .with_hint("nothing was changed. Try another surviving node")
 }

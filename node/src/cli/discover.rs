@@ -156,7 +156,7 @@ fn print(discovery: &DiscoveryResponse) {
     output::table(["NAME", "KIND", "ROWS", "BYTES", "COLUMNS", "KEY"], rows);
     for dataset in &discovery.datasets {
         for finding in &dataset.findings {
-            let fix = finding.mend.as_ref().map(|fix| format!("; fix: {fix}"));
+            let fix = finding.mend.as_ref().map(|fix| format!(". Fix: {fix}"));
             output::line(format!(
                 "{} for {}: {}{}",
                 finding.weight,

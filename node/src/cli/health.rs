@@ -59,7 +59,7 @@ async fn find_problem(directory: &Path, arguments: &HealthArgs) -> Option<String
         loop {
             problem = match control::send_request(directory, &request).await {
                 Ok(is_healthy) if is_healthy == true => None,
-                Ok(_) => Some("the node is not ready; see its log, or `/readyz`".to_owned()),
+                Ok(_) => Some("the node is not ready. See its log, or `/readyz`".to_owned()),
                 Err(error) => Some(error.to_string()),
             };
             if problem.is_none() || arguments.wait.is_none() {

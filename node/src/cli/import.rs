@@ -118,7 +118,7 @@ fn write(documents: &[Value], out: Option<&Path>) -> Result<(), CommandError> {
         ([document], Some(file)) if !is_directory(file) => save(document, file)?,
         (several, None) => {
             let message = format!(
-                "{} workflows need one file each; specify a directory, such as `-o workflows/`",
+                "{} workflows need one file each. Specify a directory, such as `-o workflows/`",
                 several.len()
             );
             return Err(import_failure("nothing was written", &message));

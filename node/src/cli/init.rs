@@ -180,7 +180,7 @@ impl WorkflowTemplate {
         }
 
         let suggestion = hermod_sdk::nearest(name, TEMPLATES.iter().map(|template| template.name))
-            .map_or_default(|similar| format!("; did you mean `{similar}`?"));
+            .map_or_default(|similar| format!(". Did you mean `{similar}`?"));
         Err(CommandError::new(
             ErrorCode::Document,
             format!("unknown template `{name}`{suggestion}"),

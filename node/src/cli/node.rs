@@ -62,7 +62,7 @@ fn npm(ui: &Path, arguments: &[&str]) -> Result<(), CommandError> {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(failed(format!("failed with {status}"))),
         Err(error) => Err(failed(format!(
-            "cannot be started: {error}; install Node.js"
+            "cannot be started: {error}. Install Node.js"
         ))),
     }
 }

@@ -104,7 +104,7 @@ async fn remove_resource(source: &PullSource, name: &str) -> Result<(), CommandE
     let message = format!("cannot remove {name}: {error}");
     Err(
         CommandError::new(ErrorCode::WorkflowFailed, message).with_hint(
-            "it may still exist and retain data on the server, such as WAL; fix the cause and run \
+            "it may still exist and retain data on the server, such as WAL. Fix the cause and run \
          this command again",
         ),
     )

@@ -88,7 +88,7 @@ pub(super) fn run(config: &NodeConfig, arguments: &SetupArgs) -> Result<ProcessE
 /// or password.
 fn with_setup_hint(failure: CommandError) -> CommandError {
     if failure.code == ErrorCode::Configuration && failure.hint.is_none() {
-        return failure.with_hint("fix the problem above and try again; see `hermod setup --help`");
+        return failure.with_hint("fix the problem above and try again. See `hermod setup --help`");
     }
     failure
 }
@@ -128,7 +128,7 @@ fn recover_at_next_start(
         CommandError::new(ErrorCode::DirectoryUnusable, message)
     })?;
     output::line(format!(
-        "the node is stopped; start it within 24 hours to give administrator `{user}` this password"
+        "the node is stopped. Start it within 24 hours to give administrator `{user}` this password"
     ));
     Ok(())
 }

@@ -198,7 +198,7 @@ fn import(
         create_store(&mut archive)?;
     }
     output::line(format!(
-        "imported the store into {}; start the nodes with `db_type = {}`",
+        "imported the store into {}. Start the nodes with `db_type = {}`",
         hermod_platform::store_location(config),
         config.db_type
     ));

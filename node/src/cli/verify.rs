@@ -94,7 +94,7 @@ pub(super) fn run(
         }
         let server = client::resolve_server(arguments.client.server.as_deref())?;
         let note = format!(
-            "using server `{server}`, not the data directory; to use that, name the workflow's file"
+            "using server `{server}`, not the data directory. To use that, name the workflow's file"
         );
         return unasked_server::with_note(&note, verify);
     }

@@ -79,7 +79,7 @@ enum WorkflowCommand {
         #[arg(long, value_name = "N")]
         version: Option<u64>,
     },
-    /// Create a workflow; a bundle's sources and sinks are created with it atomically
+    /// Create a workflow, together with the sources and sinks in its file
     Create(change::WorkflowCreateArgs),
     /// Save a new version of a workflow
     Update(change::WorkflowUpdateArgs),
@@ -144,7 +144,7 @@ enum WorkflowCommand {
     /// Move a workflow to another buffer with its backlog and dead letters, and wait until it runs
     /// there
     Migrate(migrate::WorkflowMigrateArgs),
-    /// Print a workflow with its sources and sinks as a bundle, with secrets redacted
+    /// Print a workflow with its sources and sinks as one document, with secrets redacted
     Export(export::WorkflowExportArgs),
 }
 

@@ -366,7 +366,7 @@ fn misspelled_env_var_is_reported_instead_of_starting_empty_node() {
     for fragment in [
         "HMD-0001",
         "`HERMOD_DATADIR`",
-        "did you mean `HERMOD_DATA_DIR`?",
+        "Did you mean `HERMOD_DATA_DIR`?",
     ] {
         assert!(stderr.contains(fragment), "{fragment} in {stderr}");
     }
@@ -442,7 +442,7 @@ fn reads_config_with_bom_crlf_or_utf16() {
     }
     fs::write(directory.path().join("hermod.toml"), b"log = \"\xe4\"\n").unwrap();
     let output = run(directory.path(), &["config"]);
-    assert!(text(&output.stderr).contains("save the file as UTF-8"));
+    assert!(text(&output.stderr).contains("Save the file as UTF-8"));
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn command_line_mistakes_name_the_fix() {
     let directory = directory_with(&webhook_to_file());
     fs::write(directory.path().join("n.yaml"), "port: 1\nlog: info\n").unwrap();
     for (command, code, part) in [
-        ("--config w.json", 2, "use `hermod run w.json`"),
+        ("--config w.json", 2, "Use `hermod run w.json`"),
         ("--config n.yaml", 2, "node settings must be in TOML"),
         ("w.json", 2, "use `hermod run w.json`"),
         ("dlq list --data-dir none", 2, "`none` does not exist"),
@@ -61,12 +61,12 @@ fn validation_names_the_fix_for_misplaced_values() {
     let host = |kind, host: &str| (kind, json!({"host": host, "table": "t"}));
     let url = json!({"connection_string": "postgres://u:hunter2/a@h/d", "table": "t"});
     for (sink, code, part) in [
-        (file("out/"), 2, "names a directory; add a file name"),
+        (file("out/"), 2, "names a directory. Add a file name"),
         (file("${env:OUT}/a"), 0, "`filename` is used literally"),
         (host("postgres", "${env:H}"), 0, "`host` is used literally"),
-        (host("postgres", "127.0.0.1:5433"), 2, "move the port"),
-        (host("postgres", "a, [::1]:5433"), 2, "move the port"),
-        (host("mysql", "db:3306"), 2, "move the port"),
+        (host("postgres", "127.0.0.1:5433"), 2, "Move the port"),
+        (host("postgres", "a, [::1]:5433"), 2, "Move the port"),
+        (host("mysql", "db:3306"), 2, "Move the port"),
         (host("postgres", "postgres://u:hunter2@h"), 2, "is a URL"),
         (host("postgres", "::1,/run/a:1,db"), 0, ""),
         (("postgres", url), 0, ""),
@@ -140,7 +140,7 @@ fn i11_cdc_reports_row_security_before_creating_a_slot_and_logs_its_progress() {
     assert_eq!(
         node.wait_for_log("source error; retrying")["error"],
         "cannot take a snapshot of \"public\".\"t\", because row-level security could hide rows \
-         from the user `rep`; to fix it: ALTER ROLE \"rep\" BYPASSRLS"
+         from the user `rep`. To fix it: ALTER ROLE \"rep\" BYPASSRLS"
     );
     assert_eq!(
         server.psql("SELECT count(*) FROM pg_replication_slots"),

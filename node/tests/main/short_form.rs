@@ -60,7 +60,7 @@ fn a_wrong_guess_gets_one_error_at_its_line() {
         ("sink: stdout\nsteps:\n  - filter: a == b", "4: /steps/0/filter:", "one comparison"),
         ("output: stdout", "2: /output:", "mean `sink`"),
         ("", "1:", "has no sink"),
-        ("sinks:\n  - stdout\n  - stdout", "4: /sinks/1:", "give the new one an `id`"),
+        ("sinks:\n  - stdout\n  - stdout", "4: /sinks/1:", "Give the new one an `id`"),
         ("sink: stdout\nid: a/b", "3: /id:", "is invalid"),
         ("sink: stdout\nbufer: {}", "3: /bufer:", "mean `buffer`"),
         ("sink: stdout\nfilter: a > 1", "3: /filter:", "under `steps`"),

@@ -231,7 +231,7 @@ async fn check_orphaned_backlogs(
             .is_none()
     {
         let message = format!(
-            "node `{node}` has the only copy of an orphaned backlog of workflow `{}`; wait until \
+            "node `{node}` has the only copy of an orphaned backlog of workflow `{}`. Wait until \
              `hermod backlog list` there no longer shows it",
             backlog.workflow
         );

@@ -75,7 +75,7 @@ pub fn describe_clock_skew(node: &str, skew_ms: i64) -> String {
     let direction = if skew_ms > 0 { "ahead of" } else { "behind" };
     let seconds = skew_ms.unsigned_abs() as f64 / 1_000.0;
     format!(
-        "the clock of node `{node}` is {seconds:.1} s {direction} the others; check its time synchronization"
+        "the clock of node `{node}` is {seconds:.1} s {direction} the others. Check its time synchronization"
     )
 }
 
@@ -116,7 +116,7 @@ pub(crate) async fn slow_syncs(context: &PlatformContext) -> BTreeMap<String, u6
 pub fn describe_slow_syncs(node: &str, sync_ms: u64) -> String {
     let seconds = sync_ms as f64 / 1_000.0;
     format!(
-        "the disk of node `{node}` is slow: a sync takes {seconds:.1} s; check its volume's limits and its other users"
+        "the disk of node `{node}` is slow: a sync takes {seconds:.1} s. Check its volume's limits and its other users"
     )
 }
 

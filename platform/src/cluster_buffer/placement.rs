@@ -164,13 +164,13 @@ pub(crate) fn unsupported_reason(has_raft_store: bool, is_pinned: bool) -> Optio
     if !has_raft_store {
         Some(
             "the cluster buffer follows the membership of the built-in Raft store, and this \
-             cluster keeps its metadata in a database; use `db_type: raft`, or a buffer of type \
+             cluster keeps its metadata in a database. Use `db_type: raft`, or a buffer of type \
              `nats` or `kafka`",
         )
     } else if is_pinned {
         Some(
             "a workflow with the cluster buffer runs on the node that leads its buffer group, so \
-             it cannot be pinned; remove `worker_id`, or use a buffer of type `file`",
+             it cannot be pinned. Remove `worker_id`, or use a buffer of type `file`",
         )
     } else {
         None

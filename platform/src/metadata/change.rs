@@ -39,7 +39,7 @@ const TEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// Replaces the password in a displayed connection string.
 const MASK: &str = "***";
 
-const SHARED_STORE_ERROR: &str = "other nodes use this metadata store and would stay on the old one; move it with `hermod store export FILE --hold` and `hermod store import FILE`, then restart every node with the new settings";
+const SHARED_STORE_ERROR: &str = "other nodes use this metadata store and would stay on the old one. Move it with `hermod store export FILE --hold` and `hermod store import FILE`, then restart every node with the new settings";
 
 /// The database settings of a running node.
 pub(crate) struct DatabaseSettings {
@@ -181,7 +181,7 @@ impl DatabaseSettings {
         match stored.find(is_match) {
             Some(candidate) => Ok(target(&candidate.db_conn)),
             None => Err(invalid(
-                "the connection string has changed, so the stored password is not used; enter the password again",
+                "the connection string has changed, so the stored password is not used. Enter the password again",
             )),
         }
     }
@@ -204,7 +204,7 @@ impl DatabaseSettings {
             if is_in_use && existing.revision >= revision_in_use {
                 return Ok(DatabaseEffect::Reconnect);
             }
-            let message = "this database already holds another Hermod store, or an outdated copy of this one; choose an empty database";
+            let message = "this database already holds another Hermod store, or an outdated copy of this one. Choose an empty database";
             return Err(conflict(message));
         }
         if is_shared(metadata, &self.config.data_dir).await? {
@@ -338,7 +338,7 @@ pub(crate) async fn apply_pending_move(
         NodeMetadata::open(&previous, directory, &config.node_name(), runtime.clone()).await;
     let source = source.map_err(|failure| {
         failure.with_hint(format!(
-            "the saved database change needs the previous store to copy from; make it reachable, or correct its address in `{}`",
+            "the saved database change needs the previous store to copy from. Make it reachable, or correct its address in `{}`",
             database::PREVIOUS_FILE
         ))
     })?;

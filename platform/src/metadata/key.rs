@@ -245,7 +245,7 @@ async fn resolve(
 /// Fetches the key from the other members.
 async fn fetch(metadata: &NodeMetadata, expected: &str) -> Result<StoreKey, ObtainKeyError> {
     let Some(raft) = &metadata.raft else {
-        let message = "the store's secrets are encrypted with a key that this node does not have; copy \
+        let message = "the store's secrets are encrypted with a key that this node does not have. Copy \
          `store.key` from another node or set `store_key`";
         return Err(ObtainKeyError::Fatal(CommandError::new(
             ErrorCode::StoreMismatch,

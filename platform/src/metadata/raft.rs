@@ -73,7 +73,7 @@ fn advertised_address(
     }
     if bound.ip().is_unspecified() {
         let message = format!(
-            "`cluster_listen` = `{bound}` is a wildcard address; set `cluster_address` to the \
+            "`cluster_listen` = `{bound}` is a wildcard address. Set `cluster_address` to the \
              address that other nodes should use"
         );
         return Err(CommandError::new(ErrorCode::Configuration, message));
@@ -95,7 +95,7 @@ pub(super) fn options(
     options.clock_skew_max = config.lease_ttl / 25;
     if !config.peers.is_empty() && config.peers.iter().all(|(peer, _)| peer != name) {
         let message = format!(
-            "`peers` does not include this node, `{name}`; set `node_name` or fix the list"
+            "`peers` does not include this node, `{name}`. Set `node_name` or fix the list"
         );
         return Err(CommandError::new(ErrorCode::Configuration, message));
     }

@@ -19,7 +19,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) fn identity(config: &NodeConfig, name: &str) -> Result<NodeTlsIdentity, CommandError> {
     let Some(path) = &config.cluster_secret_file else {
         let message = "`cluster_listen` requires `cluster_secret_file`, a file with the same secret on every \
-         node; generate one with `openssl rand -hex 32`, for example";
+         node. Generate one with `openssl rand -hex 32`, for example";
         return Err(CommandError::new(ErrorCode::Configuration, message));
     };
     let text = hermod_sdk::read_text(path)

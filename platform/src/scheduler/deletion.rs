@@ -88,7 +88,7 @@ pub(crate) async fn check_id_reuse(
                     pointer: "/workflow/id".to_owned(),
                     message: format!(
                         "node `{}` runs an older version and would deliver the discarded messages \
-                         of a deleted workflow with this ID; upgrade it first, or use another ID",
+                         of a deleted workflow with this ID. Upgrade it first, or use another ID",
                         disk.name
                     ),
                     warning: false,

@@ -15,7 +15,7 @@ fn unreachable_reason(ingress: GrpcIngress) -> Option<String> {
         GrpcIngress::PortTaken(address) => format!("another process is listening on {address}"),
     };
     Some(format!(
-        "gRPC clients cannot reach the `grpc` source on this node because {cause}; restart the node with `grpc_port` set to a free port"
+        "gRPC clients cannot reach the `grpc` source on this node because {cause}. Restart the node with `grpc_port` set to a free port"
     ))
 }
 

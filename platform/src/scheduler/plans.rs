@@ -25,7 +25,7 @@ pub(crate) async fn stored_plan(
         .await
         .map_err(|error| from_registry_error(&error))?;
     build_plan(context, bundle).ok_or_else(|| {
-        let message = "the workflow is not valid; validate it to see why";
+        let message = "the workflow is not valid. Validate it to see why";
         conflict(message)
     })
 }

@@ -33,7 +33,7 @@ pub(crate) enum UnassignedReason {
     )]
     StoreUnavailable { reason: String },
     #[error(
-        "no workers are registered; start a node with `--mode=worker`, or this one with `--mode=standalone`"
+        "no workers are registered. Start a node with `--mode=worker`, or this one with `--mode=standalone`"
     )]
     NoWorker,
     #[error("no worker is alive; `{worker}` {last_heartbeat}: restart it or start another")]
@@ -42,38 +42,38 @@ pub(crate) enum UnassignedReason {
         last_heartbeat: LastHeartbeat,
     },
     #[error(
-        "worker `{worker}` and all other live workers are draining; run \
+        "worker `{worker}` and all other live workers are draining. Run \
          `hermod worker resume {worker}` to let it accept workflows again"
     )]
     AllDraining { worker: String },
     #[error(transparent)]
     PinConflict(PinConflict),
     #[error(
-        "it is pinned to worker `{worker}`, which has never registered; start a worker with \
+        "it is pinned to worker `{worker}`, which has never registered. Start a worker with \
          `--worker-guid {worker}`, or change `worker_id`"
     )]
     PinUnknown { worker: String },
     #[error(
-        "it is pinned to worker `{worker}`, which {last_heartbeat}; restart that worker, or change `worker_id`"
+        "it is pinned to worker `{worker}`, which {last_heartbeat}. Restart that worker, or change `worker_id`"
     )]
     PinnedWorkerDown {
         worker: String,
         last_heartbeat: LastHeartbeat,
     },
     #[error(
-        "it is pinned to worker `{worker}`, which is draining; run \
+        "it is pinned to worker `{worker}`, which is draining. Run \
          `hermod worker resume {worker}` to let it accept workflows again"
     )]
     PinnedWorkerDraining { worker: String },
     #[error(
-        "its operator state exists only on worker `{worker}`, which {last_heartbeat}; restart that \
+        "its operator state exists only on worker `{worker}`, which {last_heartbeat}. Restart that \
          worker, or discard the state by setting `worker_id` to another one"
     )]
     StateOwnerDown {
         worker: String,
         last_heartbeat: LastHeartbeat,
     },
-    #[error("it belongs to worker index {} of {}, and no live worker has that index; start one with \
+    #[error("it belongs to worker index {} of {}, and no live worker has that index. Start one with \
      `--worker-id {} --total-workers {}`", .0.id, .0.total, .0.id, .0.total)]
     NoWorkerForShard(WorkerShard),
     #[error("node `{node}` lost its lease; waiting for worker `{worker}` to take over")]
@@ -85,7 +85,7 @@ pub(crate) enum UnassignedReason {
     )]
     AwaitingConnectors,
     #[error(
-        "{0}; start those nodes, or see `hermod cluster status`. The workflow resumes with its \
+        "{0}. Start those nodes, or see `hermod cluster status`. The workflow resumes with its \
          backlog once a majority is back"
     )]
     NoBufferQuorum(BufferGroupStatus),

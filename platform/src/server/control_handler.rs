@@ -101,7 +101,7 @@ impl ControlHandler for PlatformControlHandler {
                 self.set_up(&audit_log, &user, &password, recover).await
             }
             ControlRequest::DeliveryStatus { .. } | ControlRequest::CommandSource { .. } => {
-                let message = "this node has a metadata store; verify the workflow by its ID";
+                let message = "this node has a metadata store. Verify the workflow by its ID";
                 Err(CommandError::new(hermod_api::ErrorCode::Control, message))
             }
             ControlRequest::Health { ready } => Ok(self.backend.health(ready).await),
@@ -413,7 +413,7 @@ impl PlatformControlHandler {
             }
             None => {
                 let message = format!(
-                    "this node has no stream `{stream}`; run `hermod backlog list` to see its backlogs"
+                    "this node has no stream `{stream}`. Run `hermod backlog list` to see its backlogs"
                 );
                 Err(CommandError::new(ErrorCode::NoSuchWorkflow, message))
             }

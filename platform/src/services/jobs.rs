@@ -104,7 +104,7 @@ impl JobService {
             let mut active = lock(&self.active);
             if active.len() >= JOBS_MAX {
                 let message =
-                    format!("this node is already running {JOBS_MAX} jobs; wait for one to finish");
+                    format!("this node is already running {JOBS_MAX} jobs. Wait for one to finish");
                 return Err(conflict(message));
             }
             active.insert(job.id.clone(), handle.clone());

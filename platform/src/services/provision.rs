@@ -62,7 +62,7 @@ enum ProvisionError {
     #[error("{0}")]
     EndpointTaken(String),
     #[error(
-        "connection `{0}` already exists with other settings; use the same ones, or another ID"
+        "connection `{0}` already exists with other settings. Use the same ones, or another ID"
     )]
     ConnectionTaken(String),
 }

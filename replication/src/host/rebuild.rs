@@ -187,7 +187,7 @@ impl ReplicaHostBuilder {
         let state = files.state();
         if state.applied != Some(source.last_log) {
             return Err(io::Error::other(
-                "the original changed while it was being copied; stop its node",
+                "the original changed while it was being copied. Stop its node",
             ));
         }
         files.write_checkpoint(&state)?;

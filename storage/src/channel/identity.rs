@@ -49,8 +49,8 @@ const PROTOCOL: &[u8] = b"h2";
 pub enum IdentityError {
     /// The secret is too short.
     #[error(
-        "the cluster secret is {bytes} bytes long, but must be at least {SECRET_BYTES_MIN}; \
-         generate one with `openssl rand -hex 32`"
+        "the cluster secret is {bytes} bytes long, but must be at least {SECRET_BYTES_MIN}. \
+         Generate one with `openssl rand -hex 32`"
     )]
     ShortSecret {
         /// Length of the secret.

@@ -27,7 +27,7 @@ pub enum KeyFileError {
     },
     /// Users other than the owner can read or modify the file.
     #[error(
-        "key file `{path}` is accessible to other users (mode {mode:03o}); set its mode to 600"
+        "key file `{path}` is accessible to other users (mode {mode:03o}). Set its mode to 600"
     )]
     OpenToOthers {
         /// Path of the key file.

@@ -38,7 +38,7 @@ async fn connect(uri: &str) -> Result<Database, SqlOpenError> {
     let mut options = parsed.map_err(|error| match *error.kind {
         // I10: the driver's message may quote part of the password.
         mongodb::error::ErrorKind::InvalidArgument { .. } => invalid(
-            "the connection string is not valid; use `mongodb://user:password@host:27017/database?replicaSet=NAME`, \
+            "the connection string is not valid. Use `mongodb://user:password@host:27017/database?replicaSet=NAME`, \
              with `%40` for an `@` in the password",
         ),
         _ => MongodbStoreError::from(error).into(),
@@ -62,7 +62,7 @@ pub(super) async fn open(uri: &str, create: bool) -> Result<OpenedMongodb, SqlOp
     let hello = session.run(doc! {"hello": 1}).await?;
     if !hello.contains_key("setName") && hello.get_str("msg").ok() != Some("isdbgrid") {
         return Err(invalid(
-            "the server is a standalone MongoDB, which has no transactions; start it with `--replSet` and run \
+            "the server is a standalone MongoDB, which has no transactions. Start it with `--replSet` and run \
              `rs.initiate()`, for which one member is enough",
         ));
     }

@@ -73,7 +73,7 @@ impl From<MongodbStoreError> for StoreError {
                     )
                 }
                 ErrorKind::Authentication { .. } => {
-                    "the database rejected the login; check the user, the password and `authSource`"
+                    "the database rejected the login. Check the user, the password and `authSource`"
                         .to_owned()
                 }
                 _ => format!("the database is unreachable: {error}"),

@@ -55,7 +55,7 @@ pub(super) async fn prepare(
     if revision < seen || head.next_change < last_known.next_change {
         return Err(MongodbStoreError::Incompatible(format!(
             "the database is at revision {revision}, but this node has already seen revision {seen}: it was \
-             restored from a backup; restart the nodes to continue with its current data"
+             restored from a backup. Restart the nodes to continue with its current data"
         )));
     }
     let (mut changes, mut objects) = read::changes(session, last_known.next_change, head).await?;

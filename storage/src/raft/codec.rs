@@ -11,7 +11,7 @@ const FORMAT: u8 = 1;
 /// Error returned when a value cannot be encoded or decoded.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RaftCodecError {
-    #[error("format version {found} is newer than the supported version {FORMAT}; upgrade Hermod")]
+    #[error("format version {found} is newer than the supported version {FORMAT}. Upgrade Hermod")]
     Newer { found: u8 },
     #[error("the input is empty")]
     Empty,

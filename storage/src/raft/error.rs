@@ -62,7 +62,7 @@ pub enum RaftError {
     },
     /// Two nodes that should bootstrap a cluster together were given different peer lists.
     #[error(
-        "`{name}` at `{address}` was started with a different list of peers; give all nodes the \
+        "`{name}` at `{address}` was started with a different list of peers. Give all nodes the \
          same list, or have one of them join instead"
     )]
     ListsDiffer {
@@ -90,7 +90,7 @@ pub enum RaftError {
     /// A member with this name has a different data directory: a disk was wiped, or two nodes share
     /// a name.
     #[error(
-        "a member named `{name}` already exists with a different identity; if its disk was \
+        "a member named `{name}` already exists with a different identity. If its disk was \
          lost, remove it first (`hermod cluster remove {name}`)"
     )]
     NameTaken {
@@ -100,7 +100,7 @@ pub enum RaftError {
     /// The cluster has a different name or address on record for this node.
     #[error(
         "the cluster knows this node as `{name}` at `{address}`, and a member's name and \
-         address cannot change; remove it and let it rejoin"
+         address cannot change. Remove it and let it rejoin"
     )]
     AddressChanged {
         /// The name on record.

@@ -19,7 +19,7 @@ use crate::rollback::HistoryClaim;
 const INTERVAL: Duration = Duration::from_millis(100);
 
 const REPLACED_REASON: &str = "the cluster has lost metadata changes that this node had committed, \
-    because another node's disk was set back; start this node again, and it will keep a copy of \
+    because another node's disk was set back. Start this node again, and it will keep a copy of \
     them and rejoin";
 
 /// Returns the IDs of the members that lack entries which they may once have confirmed. The

@@ -212,7 +212,7 @@ impl MetadataRegistry {
             let previous: User = decode(&existing)?;
             if previous.role != AccessRole::Administrator {
                 let reason = format!(
-                    "user `{username}` has the role {}; name an administrator, or an unused name to create one",
+                    "user `{username}` has the role {}. Name an administrator, or an unused name to create one",
                     previous.role
                 );
                 return Err(RegistryError::Denied { reason });

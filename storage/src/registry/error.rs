@@ -38,7 +38,7 @@ pub enum RegistryError {
         workflows: Vec<String>,
     },
     /// The workflow is active.
-    #[error("workflow `{id}` is active; stop it first")]
+    #[error("workflow `{id}` is active. Stop it first")]
     Active {
         /// The workflow's ID.
         id: String,

@@ -22,7 +22,7 @@ pub(crate) fn key() -> ObjectKey {
 }
 
 pub(super) fn held_error() -> StoreError {
-    let message = "changes are on hold while the metadata store is being migrated; run \
+    let message = "changes are on hold while the metadata store is being migrated. Run \
          `hermod store release` to allow them again";
     StoreError::unavailable(message, RETRY_AFTER)
 }

@@ -29,7 +29,7 @@ pub enum SqlOpenError {
     /// The store was written by a newer version and was left untouched.
     #[error(
         "the metadata store has format version {found}, but this release supports only up to \
-         {known}; upgrade Hermod"
+         {known}. Upgrade Hermod"
     )]
     Newer {
         /// The store's format version.

@@ -59,7 +59,7 @@ pub enum SqliteOpenError {
     },
     /// The store was written by a newer version and was left untouched.
     #[error(
-        "`{path}` has format version {found}, but this release supports only up to {known}; upgrade Hermod"
+        "`{path}` has format version {found}, but this release supports only up to {known}. Upgrade Hermod"
     )]
     Newer {
         /// Path of the database file.

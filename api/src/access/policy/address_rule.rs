@@ -122,7 +122,7 @@ impl TryFrom<String> for AddressRule {
     fn try_from(text: String) -> Result<Self, String> {
         let invalid = || {
             format!(
-                "`{text}` is not an address rule; use a host, `*.domain`, an IP address, a network such as `10.0.0.0/8`, \
+                "`{text}` is not an address rule. Use a host, `*.domain`, an IP address, a network such as `10.0.0.0/8`, \
                  `public`, `private`, `loopback`, `link-local` or `*`, optionally followed by `:port`"
             )
         };

@@ -47,7 +47,7 @@ pub(super) fn initial_batch(reply: SsePollResponse) -> Result<SseEventBatch, Htt
     Err(match reply {
         SsePollResponse::News(batch) => return Ok(batch),
         SsePollResponse::Refused { .. } => {
-            let detail = "the stream token is missing or invalid; send it as `token=TOKEN` or `Authorization: Bearer TOKEN`";
+            let detail = "the stream token is missing or invalid. Send it as `token=TOKEN` or `Authorization: Bearer TOKEN`";
             HttpProblem::new(ErrorCode::Unauthenticated, StatusCode::UNAUTHORIZED, detail)
         }
         SsePollResponse::Nowhere => {

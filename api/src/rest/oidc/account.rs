@@ -32,7 +32,7 @@ pub(super) async fn resolve(
     // user.
     if let Some((_, user)) = linked.iter().find(|(_, user)| user.disabled) {
         let name = &user.username;
-        let message = format!("your account `{name}` is disabled; ask an administrator");
+        let message = format!("your account `{name}` is disabled. Ask an administrator");
         return Err(SignInError::new(LoginFailure::AccountDisabled, message).with_account(name));
     }
     let name = claims.username(settings.username_claim.as_deref());
@@ -95,9 +95,9 @@ fn effective_role(
         .or(settings.default_role);
     role.ok_or_else(|| {
         let message = if group_role.is_complete {
-            "none of your groups is mapped to a role; ask an administrator"
+            "none of your groups is mapped to a role. Ask an administrator"
         } else {
-            "the identity provider did not send your groups, or you are in too many; ask an administrator to check the groups claim"
+            "the identity provider did not send your groups, or you are in too many. Ask an administrator to check the groups claim"
         };
         SignInError::new(LoginFailure::NoRole, message)
     })
@@ -111,7 +111,7 @@ async fn create(
     mut audit: AuditAction,
 ) -> Result<String, SignInError> {
     let name = name.ok_or_else(|| {
-        let message = "the identity provider did not send a usable username; ask an administrator to check `username_claim`";
+        let message = "the identity provider did not send a usable username. Ask an administrator to check `username_claim`";
         SignInError::new(LoginFailure::NameUnavailable, message)
     })?;
     // The password is random and discarded, because the account signs in through the provider.
@@ -138,7 +138,7 @@ async fn create(
         Err(registry::RegistryError::Conflict { .. }) => {
             let message = format!(
                 "an account named `{name}` already exists and is not linked to your identity at \
-                 this provider; ask an administrator"
+                 this provider. Ask an administrator"
             );
             Err(SignInError::new(LoginFailure::NameUnavailable, message).with_account(&name))
         }

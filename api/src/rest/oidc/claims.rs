@@ -85,9 +85,9 @@ impl OidcClaims {
         } else if self.text("nonce") != Some(nonce) {
             "the ID token belongs to a different sign-in"
         } else if time("exp").saturating_add(MAX_SKEW_S) < now_s {
-            "the ID token has expired; check the clocks of the node and the provider"
+            "the ID token has expired. Check the clocks of the node and the provider"
         } else if time("nbf") > now_s + MAX_SKEW_S {
-            "the ID token is not valid yet; check the clocks of the node and the provider"
+            "the ID token is not valid yet. Check the clocks of the node and the provider"
         } else if !(1..=MAX_SUBJECT_BYTES).contains(&subject.len()) {
             "the ID token has no valid `sub` claim"
         } else {
@@ -99,7 +99,7 @@ impl OidcClaims {
     /// Rejects email addresses that are unverified or outside the allowed domains.
     pub(super) fn check_email(&self, settings: &OidcSettings) -> Result<(), SignInError> {
         if self.unverified_email().is_some() && !settings.ignore_unverified_email {
-            let message = "your email address is not verified; verify it at the identity provider and try again";
+            let message = "your email address is not verified. Verify it at the identity provider and try again";
             return Err(SignInError::new(LoginFailure::EmailUnverified, message));
         }
         let domains = &settings.allowed_domains;
@@ -118,7 +118,7 @@ impl OidcClaims {
             return Ok(());
         }
         let message =
-            "you do not have a verified email address in an allowed domain; ask an administrator";
+            "you do not have a verified email address in an allowed domain. Ask an administrator";
         Err(SignInError::new(LoginFailure::DomainNotAllowed, message))
     }
 

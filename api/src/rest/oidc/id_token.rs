@@ -53,7 +53,7 @@ fn header(token: &str) -> Result<Header, SignInError> {
     let header = decode_header(token).ok();
     let header = header.filter(|header| header.alg.family() != AlgorithmFamily::Hmac);
     header.ok_or_else(|| {
-        invalid("the ID token is not signed with a supported algorithm; configure the provider to use RS256, PS256, ES256 or EdDSA")
+        invalid("the ID token is not signed with a supported algorithm. Configure the provider to use RS256, PS256, ES256 or EdDSA")
     })
 }
 

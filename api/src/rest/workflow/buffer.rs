@@ -85,7 +85,7 @@ pub(crate) async fn migrate(
     if requested.as_deref().or(is_replicated.then_some(CLUSTER)) != Some(kind) {
         if let Some(remote @ ("nats" | "kafka")) = requested.as_deref() {
             return Err(conflict(format!(
-                "the data of a `{remote}` buffer cannot be migrated; drain workflow `{id}`, replay \
+                "the data of a `{remote}` buffer cannot be migrated. Drain workflow `{id}`, replay \
                  or discard its dead letters, and then change its `buffer`"
             )));
         }
@@ -96,7 +96,7 @@ pub(crate) async fn migrate(
             if hermod_engine::has_local_state(&document) {
                 return Err(conflict(format!(
                     "workflow `{id}` cannot leave the cluster buffer with stateful steps, whose state \
-                     may include acknowledged messages; remove those steps first"
+                     may include acknowledged messages. Remove those steps first"
                 )));
             }
         }
@@ -126,7 +126,7 @@ async fn ensure_empty(context: &ApiContext, id: &str) -> Result<(), HttpProblem>
         (0, 0) => Ok(()),
         (messages, dead_letters) => Err(conflict(format!(
             "workflow `{id}` cannot leave the cluster buffer with {messages} undelivered messages \
-             and {dead_letters} open dead letters; drain it, and replay or discard the dead letters"
+             and {dead_letters} open dead letters. Drain it, and replay or discard the dead letters"
         ))),
     }
 }

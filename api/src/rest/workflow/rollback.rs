@@ -242,7 +242,7 @@ impl RollbackPlan {
                 || self.unrecorded.iter().any(|part| part.name == *name);
             if !is_known {
                 let message = format!(
-                    "version {version} has no `{name}`; write `source/ID`, `sink/ID` or \
+                    "version {version} has no `{name}`. Write `source/ID`, `sink/ID` or \
                      `connection/ID`"
                 );
                 errors.push(error_at(format!("/keep/{index}"), message));

@@ -122,8 +122,8 @@ impl KafkaConnectionConfig<'_> {
                 (_, ErrorKind::ACTION_REQUIRED) => {
                     "check `auth` and `tls`: the username, the password, and the CA of the broker's certificate"
                 }
-                (None, _) => "check that a broker is listening at that address; if it uses TLS, set `tls: {}`",
-                (Some(_), _) => "check that a broker is listening at that address and uses TLS; if it does not, remove `tls`",
+                (None, _) => "check that a broker is listening at that address. If it uses TLS, set `tls: {}`",
+                (Some(_), _) => "check that a broker is listening at that address and uses TLS. If it does not, remove `tls`",
             };
             error.reworded(message).with_remedy(hint)
         })?;

@@ -36,11 +36,11 @@ use super::{
 };
 
 /// Hint for plaintext connections: a TLS-only broker closes them or stays silent.
-const TLS_REQUIRED_HINT: &str = "; if the broker requires TLS, use `mqtts://`";
+const TLS_REQUIRED_HINT: &str = ". If the broker requires TLS, use `mqtts://`";
 
 /// Hint for TLS connections: a plaintext broker mistakes the handshake for a bad packet and
 /// disconnects.
-const TLS_UNSUPPORTED_HINT: &str = "; if the broker does not use TLS on that port, use `mqtt://`";
+const TLS_UNSUPPORTED_HINT: &str = ". If the broker does not use TLS on that port, use `mqtt://`";
 
 /// Timeout for flushing queued packets on close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -277,7 +277,7 @@ impl MqttConnection {
         }
         let client_id = &self.client_id;
         let message = format!(
-            "{error}; if this keeps happening, another client is using the client ID `{client_id}`"
+            "{error}. If this keeps happening, another client is using the client ID `{client_id}`"
         );
         ConnectorError::new(ErrorKind::Unavailable, message)
     }
@@ -337,7 +337,7 @@ async fn connect(
     let stream = stream.map_err(|error| {
         let hint = match error.kind() {
             io::ErrorKind::ConnectionRefused => {
-                "; check that the broker is running and that the host and port are correct"
+                ". Check that the broker is running and that the host and port are correct"
             }
             _ => "",
         };

@@ -102,7 +102,7 @@ impl MqttAccess {
             problems.add("/password", "requires `username`");
         }
         if self.client_id.as_deref() == Some("") {
-            let message = "must not be empty; omit it to use a generated ID";
+            let message = "must not be empty. Omit it to use a generated ID";
             problems.add("/client_id", message);
         }
         check_transport((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
@@ -120,7 +120,7 @@ impl MqttAccess {
     fn parse_url(&self) -> Result<MqttBrokerAddress, String> {
         let Some((scheme, rest)) = self.url.split_once("://") else {
             return Err(
-                "is not a valid URL; use `mqtt://host:1883` or `mqtts://host:8883`".to_owned(),
+                "is not a valid URL. Use `mqtt://host:1883` or `mqtts://host:8883`".to_owned(),
             );
         };
         let (is_encrypted, port) = match scheme {
@@ -131,17 +131,17 @@ impl MqttAccess {
             "mqtts" | "ssl" | "tls" => (true, 8883),
             "ws" | "wss" => {
                 return Err(
-                    "MQTT over WebSockets is not supported; use `mqtt://` or `mqtts://`".to_owned(),
+                    "MQTT over WebSockets is not supported. Use `mqtt://` or `mqtts://`".to_owned(),
                 );
             }
             _ => return Err(format!("scheme `{scheme}` is not `mqtt` or `mqtts`")),
         };
         // I10: the URL appears in errors and logs, so it must not contain credentials.
         if rest.contains('@') {
-            let message = "must not contain credentials; set `username` and `password` instead";
+            let message = "must not contain credentials. Set `username` and `password` instead";
             return Err(message.to_owned());
         }
-        let invalid = || "is not a valid URL; use `mqtt://host:1883`".to_owned();
+        let invalid = || "is not a valid URL. Use `mqtt://host:1883`".to_owned();
         let url = Url::parse(&format!("mqtt://{rest}")).map_err(|_| invalid())?;
         let host = url.host_str().filter(|host| !host.is_empty());
         let host = host
@@ -191,12 +191,12 @@ mod tests {
     #[test]
     fn rejects_invalid_url_without_leaking_password() {
         for (url, expected) in [
-            ("mqtt://ann:swordfish@host", "set `username`"),
+            ("mqtt://ann:swordfish@host", "Set `username`"),
             ("http://host", "scheme `http`"),
             ("wss://host/mqtt", "WebSockets"),
-            ("host:1883", "use `mqtt://host:1883`"),
+            ("host:1883", "Use `mqtt://host:1883`"),
             ("mqtt://host/path", "after the port"),
-            ("mqtt://", "use `mqtt://host:1883`"),
+            ("mqtt://", "Use `mqtt://host:1883`"),
         ] {
             let message = MqttAccess::new(url).parse_url().unwrap_err();
             assert!(message.contains(expected), "{url}: {message}");

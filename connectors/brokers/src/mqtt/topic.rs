@@ -15,7 +15,7 @@ impl MqttTopicTemplate {
         let template = TopicNameTemplate::parse(text)?;
         if !is_topic(&template.example()) {
             return Err(format!(
-                "`{text}` is not a valid topic name; use a name such as `orders/new` or `orders/{{table}}`"
+                "`{text}` is not a valid topic name. Use a name such as `orders/new` or `orders/{{table}}`"
             ));
         }
         Ok(Self(template))

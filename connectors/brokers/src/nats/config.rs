@@ -97,7 +97,7 @@ impl NatsConnectionConfig {
         match self.servers() {
             // I10: the URL appears in errors and logs, so it must not contain credentials.
             Ok(servers) if servers.iter().any(has_credentials) => {
-                let message = "must not contain a user or password; use `username` and `password`";
+                let message = "must not contain a user or password. Use `username` and `password`";
                 problems.add("/url", message);
             }
             Ok(_) => {}
@@ -112,7 +112,7 @@ impl NatsConnectionConfig {
         let mut configured = methods.iter().filter(|(_, is_set)| *is_set);
         if let (Some((first, _)), Some((second, _))) = (configured.next(), configured.next()) {
             let message =
-                format!("conflicts with `{first}`; configure only one authentication method");
+                format!("conflicts with `{first}`. Configure only one authentication method");
             problems.add(format!("/{second}"), message);
         }
         if self.password.is_some() && self.username.is_none() {
@@ -124,7 +124,7 @@ impl NatsConnectionConfig {
     /// Parses the server URLs.
     pub(crate) fn servers(&self) -> Result<Vec<ServerAddr>, String> {
         // I10: the value may contain a password, so the error does not quote it.
-        let invalid = || "invalid URL; use `nats://host:4222` or `tls://host:4222`".to_owned();
+        let invalid = || "invalid URL. Use `nats://host:4222` or `tls://host:4222`".to_owned();
         let parse_one = |text: &str| {
             let text = text.trim();
             let server: ServerAddr = text.parse().map_err(|_| invalid())?;

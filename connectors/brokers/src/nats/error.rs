@@ -155,7 +155,7 @@ pub(crate) fn api_error(resource: &str, error: &jetstream::Error) -> ConnectorEr
         }
         ErrorCode::CLUSTER_NOT_AVAILABLE => {
             ConnectorError::new(ErrorKind::Unavailable, format!("{resource}: {error}")).with_remedy(
-                "JetStream has no leader; check that a majority of its servers is running",
+                "JetStream has no leader. Check that a majority of its servers is running",
             )
         }
         ErrorCode::STREAM_NOT_FOUND => {
@@ -178,7 +178,7 @@ fn jetstream_disabled() -> ConnectorError {
 fn no_responders() -> ConnectorError {
     let message = "no server answers JetStream requests";
     ConnectorError::new(ErrorKind::Unavailable, message).with_remedy(
-        "add `jetstream {}` to the server's configuration and enable it for the account; if it is \
+        "add `jetstream {}` to the server's configuration and enable it for the account. If it is \
          enabled, check `domain` and that a majority of the servers is running",
     )
 }

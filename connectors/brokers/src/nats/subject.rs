@@ -18,7 +18,7 @@ impl NatsSubjectRoute {
         let template = TopicNameTemplate::parse(text)?;
         if !is_subject(&template.example()) {
             return Err(format!(
-                "`{text}` is not a valid subject to publish to; use a form such as `orders.new` \
+                "`{text}` is not a valid subject to publish to. Use a form such as `orders.new` \
                  or `orders.{{table}}`"
             ));
         }

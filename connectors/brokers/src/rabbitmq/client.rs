@@ -32,9 +32,9 @@ use sanitizer::{DefectLog, SanitizedStream};
 /// Heartbeat interval, in seconds. A peer that misses two heartbeats is considered dead.
 const HEARTBEAT_S: u16 = 10;
 
-const TLS_REQUIRED_HINT: &str = "; if the server requires TLS, use `amqps://`";
+const TLS_REQUIRED_HINT: &str = ". If the server requires TLS, use `amqps://`";
 
-const NO_TLS_HINT: &str = "; if the server does not use TLS on this port, use `amqp://`";
+const NO_TLS_HINT: &str = ". If the server does not use TLS on this port, use `amqp://`";
 
 /// A connection that is closed when this value is dropped.
 pub(crate) struct AmqpClient {

@@ -104,7 +104,7 @@ impl RabbitmqAccess {
 
     fn parse_url(&self) -> Result<AmqpEndpoint, String> {
         let invalid =
-            || "is not a valid URL; use `amqp://host:port` or `amqps://host:port`".to_owned();
+            || "is not a valid URL. Use `amqp://host:port` or `amqps://host:port`".to_owned();
         let url = Url::parse(&self.url).map_err(|_| invalid())?;
         let is_encrypted = match url.scheme() {
             "amqp" if self.tls.is_some() => {
@@ -117,7 +117,7 @@ impl RabbitmqAccess {
         // I10: the URL appears in errors and logs, so it must not contain credentials.
         if !url.username().is_empty() || url.password().is_some() {
             let message =
-                "must not contain a user name or password; put them in `username` and `password`";
+                "must not contain a user name or password. Put them in `username` and `password`";
             return Err(message.to_owned());
         }
         if url.query().is_some() || url.fragment().is_some() {
@@ -184,10 +184,10 @@ mod tests {
     #[test]
     fn rejects_invalid_url_without_leaking_password() {
         for (url, expected) in [
-            ("amqp://joe:swordfish@mq:5672", "put them in `username`"),
+            ("amqp://joe:swordfish@mq:5672", "Put them in `username`"),
             ("http://mq:5672", "scheme `http`"),
             ("mq:5672", "scheme `mq`"),
-            ("", "use `amqp://host:port`"),
+            ("", "Use `amqp://host:port`"),
             ("amqp://mq/?heartbeat=5", "query string or fragment"),
         ] {
             let message = RabbitmqAccess::new(url).parse_url().unwrap_err();

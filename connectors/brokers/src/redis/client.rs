@@ -18,10 +18,10 @@ use super::{
 };
 
 /// A server that expects TLS closes a plaintext connection or never responds.
-const TLS_REQUIRED_HINT: &str = "; if the server requires TLS, use `rediss://`";
+const TLS_REQUIRED_HINT: &str = ". If the server requires TLS, use `rediss://`";
 
 /// A plaintext server mistakes the TLS handshake for a command and waits for the rest of it.
-const TLS_UNSUPPORTED_HINT: &str = "; if the server does not use TLS on this port, use `redis://`";
+const TLS_UNSUPPORTED_HINT: &str = ". If the server does not use TLS on this port, use `redis://`";
 
 /// Read buffer size in bytes.
 const READ_BUFFER_BYTES: usize = 256 << 10;

@@ -181,11 +181,11 @@ impl RedisServer {
         // I10: the address appears in errors and logs, so it must not contain credentials.
         if text.contains('@') {
             let message =
-                "must not contain a username or password; put them into `username` and `password`";
+                "must not contain a username or password. Put them into `username` and `password`";
             return Err(message.to_owned());
         }
         let invalid =
-            || "is not a valid address; use `host:port` or `redis://host:port`".to_owned();
+            || "is not a valid address. Use `host:port` or `redis://host:port`".to_owned();
         // Any scheme without a default port will do; only host and port parsing is needed.
         let url = url::Url::parse(&format!("redis://{text}")).map_err(|_| invalid())?;
         let host = url.host_str().filter(|host| !host.is_empty());
@@ -250,14 +250,14 @@ mod tests {
     #[test]
     fn rejects_invalid_address_without_revealing_password() {
         for (addr, expected) in [
-            ("redis://:swordfish@db:6379", "put them into `username`"),
+            ("redis://:swordfish@db:6379", "Put them into `username`"),
             ("http://db:6379", "scheme `http`"),
             (
                 "redis://db/orders",
                 "`orders` is not a valid database number",
             ),
-            ("", "use `host:port`"),
-            ("db:port", "use `host:port`"),
+            ("", "Use `host:port`"),
+            ("db:port", "Use `host:port`"),
         ] {
             let message = parts(addr).unwrap_err();
             assert!(message.contains(expected), "{addr}: {message}");

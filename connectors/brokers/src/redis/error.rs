@@ -53,15 +53,15 @@ impl RedisErrorReply {
             ),
             "DENIED" => (
                 ErrorKind::ACTION_REQUIRED,
-                "the server is in protected mode; configure a password on it and set `password`",
+                "the server is in protected mode. Configure a password on it and set `password`",
             ),
             "WRONGTYPE" => (
                 ErrorKind::ACTION_REQUIRED,
-                "the key is not a stream; use a different key or delete this one",
+                "the key is not a stream. Use a different key or delete this one",
             ),
             "CROSSSLOT" => (
                 ErrorKind::ACTION_REQUIRED,
-                "these streams are in different cluster slots; use one source per stream, or put \
+                "these streams are in different cluster slots. Use one source per stream, or put \
                  the same `{tag}` in every name",
             ),
             "MOVED" | "ASK" | "TRYAGAIN" => (
@@ -70,23 +70,23 @@ impl RedisErrorReply {
             ),
             "CLUSTERDOWN" => (
                 ErrorKind::Unavailable,
-                "a failover is in progress, or a slot has no node; see `CLUSTER INFO`",
+                "a failover is in progress, or a slot has no node. See `CLUSTER INFO`",
             ),
             "READONLY" => (
                 ErrorKind::Unavailable,
-                "the server is a replica, so Hermod reconnects; if this persists, set `addr` to the primary",
+                "the server is a replica, so Hermod reconnects. If this persists, set `addr` to the primary",
             ),
             "OOM" => (
                 ErrorKind::Unavailable,
-                "the server is out of memory; raise `maxmemory` or trim streams",
+                "the server is out of memory. Raise `maxmemory` or trim streams",
             ),
             "MISCONF" => (
                 ErrorKind::Unavailable,
-                "the server cannot write to disk; check its log for the cause",
+                "the server cannot write to disk. Check its log for the cause",
             ),
             "NOREPLICAS" => (
                 ErrorKind::Unavailable,
-                "too few replicas are connected; check the server's `min-replicas-to-write` setting",
+                "too few replicas are connected. Check the server's `min-replicas-to-write` setting",
             ),
             // Caused by a single message, which the engine will isolate.
             "ERR" if self.detail.contains("invalid bulk length") => (

@@ -223,9 +223,9 @@ async fn ask_sentinel(
     let operation = format!("asking the sentinel `{address}` for the primary");
     let reply = connection.try_query(command, &operation).await?.map_err(|reply| {
         let message = if reply.detail.contains("No such master") {
-            format!("the sentinel `{address}` does not monitor a primary named `{name}`; see `SENTINEL MASTERS`")
+            format!("the sentinel `{address}` does not monitor a primary named `{name}`. See `SENTINEL MASTERS`")
         } else if reply.detail.contains("unknown command") {
-            format!("`{address}` is not a sentinel; list the sentinels in `addr`, or remove `sentinel_master`")
+            format!("`{address}` is not a sentinel. List the sentinels in `addr`, or remove `sentinel_master`")
         } else {
             return reply.to_error(&operation);
         };

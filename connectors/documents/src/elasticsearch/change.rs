@@ -154,8 +154,8 @@ impl DocumentMapper {
         match key(message)? {
             Some(key) if is_row => Ok(key),
             None if matches!(message.operation, Operation::Create | Operation::Snapshot) => Ok(message.id.clone()),
-            None if is_row => Err("the row has no key to identify its document; set `id`".to_owned()),
-            _ => Err("the message has no payload; set `id: \"{key}\"` to delete the document with its key".to_owned()),
+            None if is_row => Err("the row has no key to identify its document. Set `id`".to_owned()),
+            _ => Err("the message has no payload. Set `id: \"{key}\"` to delete the document with its key".to_owned()),
         }
     }
 
@@ -167,7 +167,7 @@ impl DocumentMapper {
         let is_delete = message.operation == Operation::Delete || message.payload.is_absent();
         if self.format == OutputFormat::Payload && is_delete {
             return Err(
-                "a delete cannot be appended as a document; set `format: json` to record it as an event"
+                "a delete cannot be appended as a document. Set `format: json` to record it as an event"
                     .to_owned(),
             );
         }
@@ -178,7 +178,7 @@ impl DocumentMapper {
         let document = line.slice_ref(line.trim_ascii());
         if !document.starts_with(b"{") {
             return Err(
-                "the payload is not a JSON object, so it cannot be indexed; set `format: json`"
+                "the payload is not a JSON object, so it cannot be indexed. Set `format: json`"
                     .to_owned(),
             );
         }

@@ -196,14 +196,14 @@ impl ElasticsearchOptions {
 fn parse_node_url(text: &str) -> Result<Url, String> {
     let url = Url::parse(text);
     // I10: the value may contain a password, so the error does not quote it.
-    let url = url.map_err(|_| "is not a valid URL; use `https://host:9200`".to_owned())?;
+    let url = url.map_err(|_| "is not a valid URL. Use `https://host:9200`".to_owned())?;
     if !matches!(url.scheme(), "http" | "https") {
         let scheme = url.scheme();
         return Err(format!("scheme `{scheme}` is not `http` or `https`"));
     }
     // I10: URLs appear in errors and logs, so they must not contain credentials.
     if !url.username().is_empty() || url.password().is_some() {
-        let message = "must not contain credentials; use `username` and `password` instead";
+        let message = "must not contain credentials. Use `username` and `password` instead";
         return Err(message.to_owned());
     }
     Ok(url)
@@ -229,7 +229,7 @@ impl ConnectorConfig for ElasticsearchOptions {
                 problems.add("/id", message);
             }
             Ok(Some(id)) if id.fixed().is_some() => {
-                let message = "is the same for all messages; use `{key}` or `{payload.NAME}`";
+                let message = "is the same for all messages. Use `{key}` or `{payload.NAME}`";
                 problems.add("/id", message);
             }
             Ok(Some(id)) if self.operation == ElasticsearchOperation::Create && !id.has_id() => {
@@ -243,7 +243,7 @@ impl ConnectorConfig for ElasticsearchOptions {
         if self.api_key.is_some() && self.username.is_some() {
             problems.add(
                 "/api_key",
-                "conflicts with `username`; set only one of them",
+                "conflicts with `username`. Set only one of them",
             );
         }
         if self.password.is_some() && self.username.is_none() {

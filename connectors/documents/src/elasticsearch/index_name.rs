@@ -11,7 +11,7 @@ pub(super) fn parse(text: &str) -> Result<MessageTextTemplate, String> {
     let template = MessageTextTemplate::parse(text)?;
     if template.has_id() {
         return Err(
-            "`{id}` would create one index per message and overload the cluster; use it in `id` instead"
+            "`{id}` would create one index per message and overload the cluster. Use it in `id` instead"
                 .to_owned(),
         );
     }
@@ -21,7 +21,7 @@ pub(super) fn parse(text: &str) -> Result<MessageTextTemplate, String> {
     }
     if !is_valid_name(&sample) {
         return Err(format!(
-            "`{text}` is not a valid index name; use a name such as `orders`, `{{table}}` or \
+            "`{text}` is not a valid index name. Use a name such as `orders`, `{{table}}` or \
              `logs-{{yyyy.MM.dd}}`"
         ));
     }

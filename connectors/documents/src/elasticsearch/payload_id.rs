@@ -46,7 +46,7 @@ impl PayloadId {
         {
             return Err(format!(
                 "the payload's `_id` is not the document's ID, and cannot be kept as `{RENAMED}` \
-                 because that field exists; rename one of them"
+                 because that field exists. Rename one of them"
             ));
         }
         Ok(Value::Object(self.other_fields).to_string().into())

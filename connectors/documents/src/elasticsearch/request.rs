@@ -103,7 +103,7 @@ impl BulkSender {
                 Ok(BulkRequestOutcome::TooLarge) => outcomes.push(RecordOutcome::Rejected {
                     reason: format!(
                         "the document is {length} bytes, which exceeds the cluster's request \
-                         size limit; to fix it: raise `http.max_content_length`"
+                         size limit. To fix it: raise `http.max_content_length`"
                     ),
                 }),
                 Err(error) if outcomes.is_empty() => return Err(error),

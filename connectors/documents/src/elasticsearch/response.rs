@@ -172,7 +172,7 @@ fn classify_error(
                 .to_owned(),
         ),
         "index_not_found_exception" => {
-            let hint = "the index does not exist and automatic index creation is disabled; create it, or check `index`";
+            let hint = "the index does not exist and automatic index creation is disabled. Create it, or check `index`";
             if mapper.index.fixed().is_none() {
                 // Messages for other indexes must not be blocked by this one.
                 return RecordOutcome::Rejected {
@@ -182,15 +182,15 @@ fn classify_error(
             Some(hint.to_owned())
         }
         "index_closed_exception" => {
-            Some("the index is closed; to fix it: POST INDEX/_open".replace("INDEX", index))
+            Some("the index is closed. To fix it: POST INDEX/_open".replace("INDEX", index))
         }
         "validation_exception" if cause.mentions("maximum") => Some(
-            "the cluster has reached its shard limit; delete old indexes, or raise \
+            "the cluster has reached its shard limit. Delete old indexes, or raise \
              `cluster.max_shards_per_node`"
                 .to_owned(),
         ),
         "illegal_argument_exception" if cause.mentions("op_type of create") => {
-            Some("the target is a data stream; set `operation: create`".to_owned())
+            Some("the target is a data stream. Set `operation: create`".to_owned())
         }
         "illegal_argument_exception" if cause.mentions("no write index") => {
             Some("the alias points to several indexes and has no write index".to_owned())
@@ -211,7 +211,7 @@ fn classify_error(
         return retry_outcome(format!("`{index}`: {reason}: {description}"));
     }
     let hint = if cause.mentions("Limit of total fields") {
-        "; to fix it: raise `index.mapping.total_fields.limit`, or use fewer distinct fields"
+        ". To fix it: raise `index.mapping.total_fields.limit`, or use fewer distinct fields"
     } else {
         ""
     };

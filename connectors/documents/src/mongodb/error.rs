@@ -118,7 +118,7 @@ impl MongodbServerError {
             ),
             59 | 115 | 238 => (
                 ErrorKind::ACTION_REQUIRED,
-                "the server does not support this command; use MongoDB 4.4 or newer",
+                "the server does not support this command. Use MongoDB 4.4 or newer",
             ),
             73 => (
                 ErrorKind::ACTION_REQUIRED,

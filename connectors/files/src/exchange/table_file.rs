@@ -215,7 +215,7 @@ fn add_columns(known: &mut Arc<RowSchema>, other: &RowSchema) -> Result<(), Stri
             Some(known) if *known == column => {}
             Some(_) => {
                 return Err(format!(
-                    "column `{}` has another type than in earlier files; copy such files separately",
+                    "column `{}` has another type than in earlier files. Copy such files separately",
                     column.name
                 ));
             }

@@ -53,7 +53,7 @@ pub(crate) struct FileUnion {
 #[derive(Debug, thiserror::Error)]
 enum UnionError {
     #[error(
-        "column `{0}` is floating-point in other files, which would round this value; copy its file separately"
+        "column `{0}` is floating-point in other files, which would round this value. Copy its file separately"
     )]
     Rounded(Text),
     #[error("the name of the file's folder does not fit its column: {0}")]

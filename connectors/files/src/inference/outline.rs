@@ -58,7 +58,7 @@ impl CommonTypes {
             .or_insert_with(|| column.clone());
         if known != column {
             let common = common_type(known, column).ok_or_else(|| {
-                ConnectorError::new(ErrorKind::Corrupt, format!("column `{name}` is binary in some files but not in others; copy them separately"))
+                ConnectorError::new(ErrorKind::Corrupt, format!("column `{name}` is binary in some files but not in others. Copy them separately"))
             })?;
             if known.kind != column.kind
                 && matches!(common.kind, ColumnKind::Text | ColumnKind::Json)

@@ -44,12 +44,12 @@ pub(crate) struct InferredTable {
 enum RowError {
     #[error("the record is not a JSON object")]
     NotAnObject,
-    #[error("the record has `NaN` or `Infinity`, which JSON does not allow; write `null` instead")]
+    #[error("the record has `NaN` or `Infinity`, which JSON does not allow. Write `null` instead")]
     NonFinite,
     #[error("field `{0}` was not in the file when its columns were inferred")]
     NewField(String),
     #[error(
-        "the value of `{0}` does not have the type of the earlier rows; add it to `text_columns`"
+        "the value of `{0}` does not have the type of the earlier rows. Add it to `text_columns`"
     )]
     OtherType(String),
     #[error("the value of `{0}` does not have the type that `column_types` sets")]

@@ -7,7 +7,7 @@ use serde::Serialize;
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub(crate) enum InferenceWarning {
     #[error(
-        "column name `{column}` looks like data; if the file has no header, set `has_header` to \
+        "column name `{column}` looks like data. If the file has no header, set `has_header` to \
          `false`, or its first row is left out"
     )]
     Header { column: String },
@@ -22,8 +22,8 @@ pub(crate) enum InferenceWarning {
     #[error("column `{column}` stays text: {setting}")]
     Ambiguous { column: String, setting: Ambiguity },
     #[error(
-        "column `{column}` stays text: unlike most, record {record} has no number or date there; \
-         if its value means that there is none, add it to `null_values`"
+        "column `{column}` stays text: unlike most, record {record} has no number or date there. \
+         If its value means that there is none, add it to `null_values`"
     )]
     Outlier {
         column: String,
@@ -47,18 +47,18 @@ impl InferenceWarning {
 #[derive(Debug, Serialize, thiserror::Error)]
 pub(crate) enum Ambiguity {
     #[error(
-        "its decimal mark could be a point or a comma; set `decimal_comma` to `true` or `false`"
+        "its decimal mark could be a point or a comma. Set `decimal_comma` to `true` or `false`"
     )]
     #[serde(rename = "decimal_comma")]
     DecimalMark,
     #[error(
-        "its dates could start with the day or the month; set `date_order` to `day_first` or `month_first`"
+        "its dates could start with the day or the month. Set `date_order` to `day_first` or `month_first`"
     )]
     #[serde(rename = "date_order")]
     DateOrder,
     #[error(
         "its files have different delimiters, and in some the dates could start with the day or the \
-         month; set `date_order` if the files agree, or else read them separately"
+         month. Set `date_order` if the files agree, or else read them separately"
     )]
     #[serde(rename = "date_order")]
     DateOrderOfDialect,

@@ -76,7 +76,7 @@ impl BucketFiles {
         {
             if paths.len() == count_max {
                 return Err(invalid(format!(
-                    "the folder has more than {count_max} objects; raise `max_files`, or copy its subfolders one by one"
+                    "the folder has more than {count_max} objects. Raise `max_files`, or copy its subfolders one by one"
                 )));
             }
             paths.extend(

@@ -163,14 +163,14 @@ impl ObjectTransportConfig {
 fn parse_endpoint(text: &str) -> Result<Url, String> {
     // I10: the value may contain a password, so the error does not quote it.
     let url = Url::parse(text)
-        .map_err(|_| "invalid URL; use `https://host` or `http://host:9000`".to_owned())?;
+        .map_err(|_| "invalid URL. Use `https://host` or `http://host:9000`".to_owned())?;
     if !matches!(url.scheme(), "http" | "https") || url.host_str().is_none_or(str::is_empty) {
         return Err("is not an HTTP or HTTPS URL".to_owned());
     }
     // I10: the URL appears in errors and logs, so it must not contain credentials.
     if !url.username().is_empty() || url.password().is_some() {
         return Err(
-            "must not contain a user or password; use the credential options instead".to_owned(),
+            "must not contain a user or password. Use the credential options instead".to_owned(),
         );
     }
     Ok(url)

@@ -49,7 +49,7 @@ const NOT_AN_OBJECT: &str = "payload is not a JSON object, so it cannot be a CSV
 
 /// Rejection reason for a delete without a payload.
 const DELETE_HAS_NO_ROW: &str =
-    "a delete has no row to write as CSV; set `format: json`, or filter on `@operation`";
+    "a delete has no row to write as CSV. Set `format: json`, or filter on `@operation`";
 
 /// Returns the payload as a JSON object to encode as a row.
 pub fn row(payload: &mut Payload) -> Result<&Value, String> {
@@ -162,10 +162,10 @@ impl CsvRecordEncoder {
         };
         Err(match mistaken_delimiter {
             Some((only, delimiter)) => format!(
-                "field `{name}` has no CSV column, because the file's only column is `{only}`; \
-                 set `delimiter` to `{delimiter}`"
+                "field `{name}` has no CSV column, because the file's only column is `{only}`. \
+                 Set `delimiter` to `{delimiter}`"
             ),
-            None => format!("field `{name}` has no CSV column; list the columns in `columns`"),
+            None => format!("field `{name}` has no CSV column. List the columns in `columns`"),
         })
     }
 

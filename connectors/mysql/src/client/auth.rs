@@ -60,7 +60,7 @@ pub(crate) async fn connect(
             is_secure = true;
         } else if options.mode != MysqlTlsMode::Prefer {
             return Err(MysqlSessionError::Login(format!(
-                "`{options}` does not support TLS; enable it on the server, or set `sslmode: disable`"
+                "`{options}` does not support TLS. Enable it on the server, or set `sslmode: disable`"
             )));
         }
     }
@@ -211,10 +211,10 @@ impl MysqlAuthenticator<'_> {
         if !is_supported {
             let name = String::from_utf8_lossy(self.plugin.as_bytes()).into_owned();
             let reason = match &self.plugin {
-                AuthPlugin::MysqlClearPassword => "requires TLS; set `sslmode: require`",
+                AuthPlugin::MysqlClearPassword => "requires TLS. Set `sslmode: require`",
                 // MySQL picks any of its plugins for an unknown user.
                 _ => {
-                    "is not supported; check `user` and `password`, or switch the account to `caching_sha2_password` or `ed25519`"
+                    "is not supported. Check `user` and `password`, or switch the account to `caching_sha2_password` or `ed25519`"
                 }
             };
             return Err(MysqlSessionError::Login(format!(
@@ -270,7 +270,7 @@ impl MysqlAuthenticator<'_> {
         if self.options.mode != MysqlTlsMode::Disable {
             // A man in the middle could have stripped TLS and could supply their own public key.
             return Err(MysqlSessionError::Login(format!(
-                "`{}` requires the full password but does not support TLS; enable TLS on the \
+                "`{}` requires the full password but does not support TLS. Enable TLS on the \
                  server, or set `sslmode: disable` to encrypt the password with the public key \
                  that the server provides",
                 self.options

@@ -147,7 +147,7 @@ pub(crate) fn with_hint(error: MysqlSessionError) -> ConnectorError {
         Some(1045 | 1524 | 1698) => "check `user` and `password`",
         Some(1049) => "create the database, or correct `dbname`",
         Some(1021 | 1114) => "free up disk space on the server; the sink resumes automatically",
-        Some(1290 | 1836) => "the server is read-only; connect to the primary",
+        Some(1290 | 1836) => "the server is read-only. Connect to the primary",
         Some(1040 | 1203) => {
             "close other connections, or increase `max_connections`; the sink resumes automatically"
         }
@@ -183,7 +183,7 @@ fn rejection_reason(
         let name = &target.spec.name;
         return format!(
             "column `{name}` uses {charset}, but the value contains a character that requires \
-             utf8mb4; to fix it, run: ALTER TABLE {} MODIFY `{name}` {} CHARACTER SET utf8mb4",
+             utf8mb4. To fix it, run: ALTER TABLE {} MODIFY `{name}` {} CHARACTER SET utf8mb4",
             table.sql, target.spec.native
         );
     }

@@ -238,7 +238,7 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
             if head.len() + values.len() + tail.len() + 3 > self.max_packet {
                 let needed = (head.len() + values.len() + tail.len()).next_power_of_two();
                 return Err(format!(
-                    "the row exceeds the server's `max_allowed_packet` of {} bytes; to fix it, \
+                    "the row exceeds the server's `max_allowed_packet` of {} bytes. To fix it, \
                      run: SET GLOBAL max_allowed_packet = {needed}",
                     self.max_packet
                 ));

@@ -215,7 +215,7 @@ impl BinlogFilter {
             (!is_in(&self.logged)).then_some("binlog-do-db")?
         };
         Some(format!(
-            "the server option `{option}` keeps the changes in `{database}` out of the binlog; remove the \
+            "the server option `{option}` keeps the changes in `{database}` out of the binlog. Remove the \
              option and restart the server, or list the table in `exclude_tables`"
         ))
     }

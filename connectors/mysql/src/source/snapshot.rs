@@ -411,7 +411,7 @@ pub(crate) fn describe_damage(error: MysqlSessionError) -> Result<String, Connec
         return Err(error);
     }
     Ok(format!(
-        "the server cannot read it for a snapshot: {}; repair it, and request a snapshot",
+        "the server cannot read it for a snapshot: {}. Repair it, and request a snapshot",
         error.report()
     ))
 }

@@ -192,7 +192,7 @@ fn servers(settings: &ConninfoSettings) -> Result<Vec<PgHost>, String> {
     if is_mismatched(hosts.len()) || is_mismatched(addresses.len()) || is_mismatched(ports.len()) {
         return Err(format!(
             "the connection settings list {} hosts, {} IP addresses and {} ports, which do not \
-             match; specify either one port or one per host",
+             match. Specify either one port or one per host",
             hosts.len(),
             addresses.len(),
             ports.len()
@@ -284,7 +284,7 @@ fn tls_config(
         (VerifyFull, Some(file)) => ServerTrust::CaFile(file.to_owned()),
         (VerifyCa, None) => {
             return Err(config_error(
-                "`sslmode=verify-ca` requires `sslrootcert`; set it, or use `verify-full`",
+                "`sslmode=verify-ca` requires `sslrootcert`. Set it, or use `verify-full`",
             ));
         }
         (_, Some(file)) => ServerTrust::CaFileAnyHostname(file.to_owned()),

@@ -14,7 +14,7 @@ pub(crate) type ConninfoPairs = Vec<(String, String)>;
 pub(crate) enum ConninfoParseError {
     #[error(
         "the connection string is neither a URL (`postgres://user:password@host:5432/db`) nor a \
-         list of keyword/value pairs (`host=… user=…`); to use an environment variable, write \
+         list of keyword/value pairs (`host=… user=…`). To use an environment variable, write \
          `${{env:NAME}}`"
     )]
     UnknownFormat,
@@ -23,7 +23,7 @@ pub(crate) enum ConninfoParseError {
     #[error("value {0} of the connection string has an unterminated quote")]
     UnterminatedQuote(usize),
     #[error(
-        "parameter {0} of the connection string has no `=`; encode `&` and `?` in values as `%26` and `%3F`"
+        "parameter {0} of the connection string has no `=`. Encode `&` and `?` in values as `%26` and `%3F`"
     )]
     MissingEquals(usize),
     #[error("the connection string is not valid UTF-8")]

@@ -87,10 +87,10 @@ enum KeywordHandling {
     OnlyValues(&'static [&'static str], &'static str),
 }
 
-const NO_KERBEROS: &str = "Kerberos is not supported; use a password or a client certificate";
-const NO_OAUTH: &str = "OAuth is not supported; use a password or a client certificate";
+const NO_KERBEROS: &str = "Kerberos is not supported. Use a password or a client certificate";
+const NO_OAUTH: &str = "OAuth is not supported. Use a password or a client certificate";
 const NO_SERVICE: &str =
-    "service files are not supported; put their settings in the connection string";
+    "service files are not supported. Put their settings in the connection string";
 const NO_REVOCATION: &str = "certificate revocation lists are not supported";
 
 /// All keywords, sorted by name.
@@ -160,7 +160,7 @@ static KEYWORDS: &[(&str, KeywordHandling)] = &[
     (
         "passfile",
         Unsupported(
-            "password files are not supported; set `password`, or reference a file that \
+            "password files are not supported. Set `password`, or reference a file that \
              contains only the password: `${file:/path}`",
         ),
     ),
@@ -170,16 +170,16 @@ static KEYWORDS: &[(&str, KeywordHandling)] = &[
         "replication",
         OnlyValues(
             &["false", "off", "no", "0"],
-            "replication connections cannot be requested here; remove it",
+            "replication connections cannot be requested here. Remove it",
         ),
     ),
     (
         "require_auth",
-        Unsupported("the server chooses the authentication method; remove it"),
+        Unsupported("the server chooses the authentication method. Remove it"),
     ),
     (
         "requirepeer",
-        Unsupported("the server's operating system user is not checked; remove it"),
+        Unsupported("the server's operating system user is not checked. Remove it"),
     ),
     (
         "requiressl",
@@ -275,7 +275,7 @@ static KEYWORDS: &[(&str, KeywordHandling)] = &[
     (
         "sslpassword",
         Unsupported(
-            "encrypted client keys are not supported; remove the passphrase and make the key \
+            "encrypted client keys are not supported. Remove the passphrase and make the key \
              readable only by Hermod",
         ),
     ),
@@ -289,7 +289,7 @@ static KEYWORDS: &[(&str, KeywordHandling)] = &[
         "target_session_attrs",
         OnlyValues(
             &["any", "read-write", "primary"],
-            "a writable server is required; use `read-write`, `primary` or `any`",
+            "a writable server is required. Use `read-write`, `primary` or `any`",
         ),
     ),
     (

@@ -13,7 +13,7 @@ pub(crate) fn connect_failure(server: &str, cause: &io::Error) -> ConnectorError
     let hint = match (tls_error, cause.kind()) {
         (Some(rustls::Error::InvalidCertificate(problem)), _) => certificate_hint(problem),
         (_, io::ErrorKind::ConnectionRefused) => {
-            "; check that the server is running and that the host and port are correct"
+            ". Check that the server is running and that the host and port are correct"
         }
         (_, io::ErrorKind::NotFound) => "; the socket directory has no socket for this port",
         (_, io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset) => {
@@ -29,7 +29,7 @@ pub(crate) fn connect_failure(server: &str, cause: &io::Error) -> ConnectorError
 /// Creates the error for a server that declines TLS although `sslmode` requires it.
 pub(crate) fn tls_unsupported(server: &str) -> ConnectorError {
     let message = format!(
-        "`{server}` does not support TLS, which `sslmode` requires; set `ssl = on` on the server, \
+        "`{server}` does not support TLS, which `sslmode` requires. Set `ssl = on` on the server, \
          or `sslmode: disable` to connect without encryption"
     );
     ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
@@ -44,10 +44,10 @@ pub(crate) fn hint_for(code: &str) -> Option<&'static str> {
             "the table or one of its triggers uses a feature that this operation does not support"
         }
         "23514" => "create a partition for the row",
-        "25006" => "the server or session is read-only; connect to the primary",
+        "25006" => "the server or session is read-only. Connect to the primary",
         "28P01" => "check `user` and `password`",
         "28000" => {
-            "the server's `pg_hba.conf` does not allow this connection; check `user`, `dbname`, \
+            "the server's `pg_hba.conf` does not allow this connection. Check `user`, `dbname`, \
              `sslmode` and this host's address"
         }
         "3D000" => "create the database, or correct `dbname`",

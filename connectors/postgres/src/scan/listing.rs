@@ -62,14 +62,14 @@ impl ListedTable {
     fn to_dataset(&self, needs_publication: bool) -> Dataset {
         let mut dataset = self.dataset.clone();
         let reason = match self.storage {
-            TableStorage::Foreign => "it is a foreign table; add it to `exclude_tables`",
+            TableStorage::Foreign => "it is a foreign table. Add it to `exclude_tables`",
             _ if self.is_published || !needs_publication => return dataset,
             TableStorage::Unlogged => {
-                "it is unlogged; run `ALTER TABLE … SET LOGGED`, or add it to `exclude_tables`"
+                "it is unlogged. Run `ALTER TABLE … SET LOGGED`, or add it to `exclude_tables`"
             }
             TableStorage::Logged => {
                 "it is not in the source's publication, which needs a running workflow and a primary \
-                 key or `REPLICA IDENTITY FULL`; to leave it out, add it to `exclude_tables`"
+                 key or `REPLICA IDENTITY FULL`. To leave it out, add it to `exclude_tables`"
             }
         };
         dataset

@@ -77,7 +77,7 @@ pub(crate) async fn evict(
                 }
                 let message = format!(
                     "a former owner's session has locked the sink's offset rows, and this user is \
-                 not allowed to terminate it; run: SELECT pg_terminate_backend({process}) \
+                 not allowed to terminate it. Run: SELECT pg_terminate_backend({process}) \
                  FROM pg_stat_activity WHERE pid = {process} AND backend_xid = '{transaction}'"
                 );
                 ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_source(error)

@@ -394,8 +394,8 @@ impl ConnectorConfig for PostgresOptions {
             Err(message) => problems.add("/table", message),
             Ok(route) if !route.is_fixed() => {
                 if !self.columns.is_empty() {
-                    let message = "`columns` applies to a single table, but `table` contains placeholders; \
-                     remove `columns` to map each field to the column of the same name";
+                    let message = "`columns` applies to a single table, but `table` contains placeholders. \
+                     Remove `columns` to map each field to the column of the same name";
                     problems.add("/columns", message);
                 }
             }
@@ -408,26 +408,26 @@ impl ConnectorConfig for PostgresOptions {
         if self.mapping.is_some() && !self.columns.is_empty() {
             problems.add(
                 "/mapping",
-                "cannot be combined with `columns`; set only one of them",
+                "cannot be combined with `columns`. Set only one of them",
             );
         }
         let supports_on_delete =
             TableNameTemplate::parse(&self.table).is_err() || self.write_settings().is_some();
         if self.on_delete != SqlDelete::Delete && !supports_on_delete {
             let message = "only applies when fields are mapped to columns by name, so this configuration \
-             would still delete rows; set `mapping: auto`, or remove it";
+             would still delete rows. Set `mapping: auto`, or remove it";
             problems.add("/on_delete", message);
         }
         check_history(self.history.as_ref(), self.on_delete, problems);
         if self.history.is_some() && !self.columns.is_empty() {
-            let message = "requires fields to be mapped to columns by name; remove `columns`, and rename \
+            let message = "requires fields to be mapped to columns by name. Remove `columns`, and rename \
              fields in a step before the sink";
             problems.add("/history", message);
         }
         if self.history.is_some() && self.operation_mode != PostgresOperationMode::Auto {
             problems.add(
                 "/operation_mode",
-                "cannot be combined with `history`, which determines how messages are applied; remove it",
+                "cannot be combined with `history`, which determines how messages are applied. Remove it",
             );
         }
         let mut names = HashSet::new();
@@ -444,7 +444,7 @@ impl ConnectorConfig for PostgresOptions {
         let keyless = !self.columns.iter().any(|column| column.is_primary_key);
         let needs_key = self.operation_mode != PostgresOperationMode::Insert;
         if !self.columns.is_empty() && keyless && needs_key {
-            let message = "replacing rows requires a key; mark the key columns with `is_primary_key`, or set \
+            let message = "replacing rows requires a key. Mark the key columns with `is_primary_key`, or set \
              `operation_mode: insert`";
             problems.add("/columns", message);
         }

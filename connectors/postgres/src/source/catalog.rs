@@ -354,7 +354,7 @@ impl PgCatalog {
             if let Some(encoding) = missing {
                 return Err(gap(format!(
                     "the key of a row in {} changed, and its TOAST value `{}`, which the stream \
-                     omits, cannot be fetched because the column has been renamed; use \
+                     omits, cannot be fetched because the column has been renamed. Use \
                      `REPLICA IDENTITY FULL` to include such values in the stream",
                     current.qualified_name, encoding.name
                 )));

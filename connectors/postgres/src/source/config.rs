@@ -261,7 +261,7 @@ impl ConnectorConfig for PostgresCdcConfig {
         if self.connection_string.is_some() && self.host.is_some() {
             problems.add(
                 "/host",
-                "cannot be combined with `connection_string`; set only one of them",
+                "cannot be combined with `connection_string`. Set only one of them",
             );
         }
         // The full check would reject redundant settings that this source has always accepted.

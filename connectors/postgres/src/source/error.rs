@@ -65,7 +65,7 @@ pub(crate) fn stream_error(response: &PgErrorResponse) -> ConnectorError {
 pub(crate) fn publication_too_new(response: &PgErrorResponse) -> ConnectorError {
     gap(format!(
         "the publication was created after the changes that the replication slot holds, so they \
-         cannot be decoded ({response}); if another consumer uses this slot, choose another \
+         cannot be decoded ({response}). If another consumer uses this slot, choose another \
          `slot_name`"
     ))
     // The slot may be another consumer's, so it is never dropped unasked.

@@ -400,7 +400,7 @@ async fn create(
     }
     if spec.tables.is_empty() {
         let message = format!(
-            "the publication `{publication}` does not exist; list the tables in `tables` to \
+            "the publication `{publication}` does not exist. List the tables in `tables` to \
              have Hermod create it"
         );
         return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
@@ -488,7 +488,7 @@ fn mismatch_error(
 ) -> ConnectorError {
     let publication = spec.publication;
     let message = format!(
-        "the publication `{publication}`, which {reason}, does not match `tables`; leave \
+        "the publication `{publication}`, which {reason}, does not match `tables`. Leave \
          `tables` empty to capture the publication as it is"
     );
     ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(statements.join("; "))

@@ -398,7 +398,7 @@ fn check_server(row: PgTextRow, findings: &mut Vec<PreflightFinding>) -> Option<
     if wal_limit.as_deref() == Some("-1")
         && let Some(fix) = hosting.limit_retained_wal()
     {
-        let message = "WAL retention is unlimited, so a stalled slot can fill the server's disk; set \
+        let message = "WAL retention is unlimited, so a stalled slot can fill the server's disk. Set \
          `max_slot_wal_keep_size` to limit it";
         add(FindingSeverity::Warning, message, fix);
     }

@@ -56,8 +56,8 @@ impl ColumnFilter {
         let suggestion = nearest(&entry.column.text, table.columns.iter().map(String::as_str))
             .map_or_default(|name| format!(" (did you mean `{name}`?)"));
         Some(format!(
-            "`exclude_columns` lists `{}`, but table `{}.{}` has no such column{suggestion}; \
-             correct or remove the entry",
+            "`exclude_columns` lists `{}`, but table `{}.{}` has no such column{suggestion}. \
+             Correct or remove the entry",
             entry.text, table.schema, table.table
         ))
     }

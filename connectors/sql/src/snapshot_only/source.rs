@@ -254,7 +254,7 @@ fn finished_listing(position: &SnapshotOnlyPosition, listing: SnapshotListing) -
     }
 
     let warning = "the selected tables have changed since the snapshot finished, and new ones are \
-                   not copied; copy them with a new workflow";
+                   not copied. Copy them with a new workflow";
     SnapshotListing {
         warnings: vec![warning.to_owned()],
         ..SnapshotListing::default()

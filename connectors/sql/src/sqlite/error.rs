@@ -95,7 +95,7 @@ pub(crate) fn connector_error(error: sqlx::Error) -> ConnectorError {
         ),
         11 | 26 => (
             ErrorKind::Corrupt,
-            "the file is corrupt or is not a database; restore a backup, or set `path` to a different file",
+            "the file is corrupt or is not a database. Restore a backup, or set `path` to a different file",
         ),
         13 => (
             ErrorKind::Unavailable,

@@ -103,7 +103,7 @@ fn delete_matching(
     let rowid = rowid_name(&step.table.column_names()).ok_or_else(|| {
         format!(
             "table {table} has no key, and its columns `rowid`, `_rowid_` and `oid` hide SQLite's row \
-             ID, so a single row cannot be changed; give the table a key, or rename one of them"
+             ID, so a single row cannot be changed. Give the table a key, or rename one of them"
         )
     })?;
     let mut statements = Vec::with_capacity(step.rows.len());

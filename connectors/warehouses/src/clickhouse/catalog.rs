@@ -410,7 +410,7 @@ impl Catalog {
             let name = &table.name;
             if claims.is_shared(&own.workflow, &own.origin, false) {
                 let detail = format!(
-                    "table `{name}` also has the rows of another source; set `merge_tables` if that is intended"
+                    "table `{name}` also has the rows of another source. Set `merge_tables` if that is intended"
                 );
                 self.notices.diverged(message, detail);
             } else if !claims.claims.is_empty() && table.has_rows(&self.client).await? {

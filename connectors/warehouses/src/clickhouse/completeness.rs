@@ -90,7 +90,7 @@ impl CompleteCopies {
         if stored == CopyCompleteness::Unknown {
             store(ledger, table, message, CopyCompleteness::Incomplete).await?;
         }
-        notices.diverged(message, format!("{detail}; request a snapshot"));
+        notices.diverged(message, format!("{detail}. Request a snapshot"));
         Ok(())
     }
 

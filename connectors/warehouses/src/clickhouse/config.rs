@@ -176,13 +176,13 @@ impl ClickHouseSinkConfig {
     pub(super) fn parsed_url(&self) -> Result<Url, ConnectorError> {
         let problem = match Url::parse(&self.url) {
             Ok(url) if !url.username().is_empty() || url.password().is_some() => {
-                "must not contain credentials; use `username` and `password` instead"
+                "must not contain credentials. Use `username` and `password` instead"
             }
             Ok(url) if url.query().is_some() => {
-                "must not have parameters; use `database`, `username` and `password` instead"
+                "must not have parameters. Use `database`, `username` and `password` instead"
             }
             Ok(url) if matches!(url.scheme(), "http" | "https") => return Ok(url),
-            _ => "is not an HTTP URL; use `http://host:8123` or `https://host:8443`",
+            _ => "is not an HTTP URL. Use `http://host:8123` or `https://host:8443`",
         };
         Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, problem))
     }

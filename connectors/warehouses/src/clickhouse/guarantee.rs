@@ -31,7 +31,7 @@ impl Weakness {
 
     pub(super) fn into_sentence(self) -> String {
         match self.remedy {
-            Some(remedy) => format!("{}; run {remedy}", self.text),
+            Some(remedy) => format!("{}. Run {remedy}", self.text),
             None => self.text,
         }
     }

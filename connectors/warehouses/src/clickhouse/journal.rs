@@ -129,7 +129,7 @@ impl Journal {
                 Some(fault) if index == 0 && refusals.contains(&fault) => Ok(Some(error)),
                 Some(fault) if LASTING_FAULTS.contains(&fault) => {
                     let remedy =
-                        "these rows are committed; restore the table so that it takes them";
+                        "these rows are committed. Restore the table so that it takes them";
                     Err(ConnectorError::from(error).with_remedy(remedy))
                 }
                 _ => Err(error.into()),

@@ -21,7 +21,7 @@ pub(super) fn check_layout(
     let order = table.sorting_key.join(", ");
 
     let problem = match captured_schema(message).filter(|_| !is_document) {
-        _ if is_document && table.column("data").is_none() => "has no column `data`; set `mapping` to `auto`".to_owned(),
+        _ if is_document && table.column("data").is_none() => "has no column `data`. Set `mapping` to `auto`".to_owned(),
         _ if !table.merges_rows() => return Ok(()),
         Some(schema) if !table.has_key_of(schema) => {
             let key = list(schema.key().map(|column| column.name.to_string()));
@@ -34,7 +34,7 @@ pub(super) fn check_layout(
         Some(schema) if table.changing_sort_column(schema).is_some() && !can_send_old_rows(schema) => {
             format!(
                 "has `ORDER BY ({order})`, but the source sends no old rows with which to follow a change of \
-                 those columns; sort the table by the source's key alone"
+                 those columns. Sort the table by the source's key alone"
             )
         }
         None if order.is_empty() => format!("is a `{engine}` with an empty `ORDER BY`, which merges all rows"),
@@ -76,7 +76,7 @@ pub(super) fn check_ttl(table: &TargetTable) -> Result<(), TableError> {
     }
 
     let reason = format!(
-        "table `{}` has a TTL that would bring deleted rows back; add `WHERE {} = 0` to it",
+        "table `{}` has a TTL that would bring deleted rows back. Add `WHERE {} = 0` to it",
         table.name, versioning.deleted
     );
     Err(TableError::Unsuitable { reason })

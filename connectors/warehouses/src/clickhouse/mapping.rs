@@ -57,7 +57,7 @@ pub(super) enum RowError {
     #[error("the source has no key, and no row has the old values")]
     NoMatchingRow,
     #[error(
-        "it is sorted by column `{0}`, so an update or delete needs the old row; sort it by the \
+        "it is sorted by column `{0}`, so an update or delete needs the old row. Sort it by the \
          source's key alone, or set `REPLICA IDENTITY FULL` (PostgreSQL) or `binlog_row_image=FULL` \
          (MySQL) at the source and request a snapshot"
     )]

@@ -219,7 +219,7 @@ impl<'a> Routes<'a> {
             {
                 let detail = format!(
                     "column `{0}` of table `{1}` is `{2}`, whose products and quotients overflow \
-                     without an error; compute with `toDecimal256({0}, 18)`",
+                     without an error. Compute with `toDecimal256({0}, 18)`",
                     column.name, table.name, column.type_name
                 );
                 catalog.notices.warn(message, &detail);

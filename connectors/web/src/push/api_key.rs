@@ -31,7 +31,7 @@ impl ApiKey {
         if key.is_some_and(Secret::is_empty) {
             problems.add(
                 "/api_key",
-                "must not be empty; omit it to accept requests without a key",
+                "must not be empty. Omit it to accept requests without a key",
             );
         }
     }
@@ -73,7 +73,7 @@ impl ApiKey {
         let message = if is_present {
             "API key is invalid"
         } else {
-            "API key is missing; send `X-API-Key: KEY` or `Authorization: Bearer KEY`"
+            "API key is missing. Send `X-API-Key: KEY` or `Authorization: Bearer KEY`"
         };
         Err(PushRejection::new(
             PushRejectionKind::Unauthenticated,

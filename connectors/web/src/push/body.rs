@@ -134,7 +134,7 @@ fn transcode_to_utf8(bytes: &Bytes, charset: Option<&str>) -> Result<Bytes, Push
         (Some(with_bom), _) => with_bom,
         (None, Some(name)) => {
             let declared = Encoding::for_label(name.as_bytes()).ok_or_else(|| {
-                let message = "the charset in `Content-Type` is not supported; send UTF-8";
+                let message = "the charset in `Content-Type` is not supported. Send UTF-8";
                 PushRejection::new(PushRejectionKind::UnsupportedType, message)
             })?;
             // Many clients declare Latin-1 or Unicode but send UTF-8. Latin-1 text is rarely valid

@@ -62,7 +62,7 @@ impl ConnectorConfig for GraphqlConfig {
         if self.key_field.is_some() && self.key_header.is_some() {
             problems.add(
                 "/key_header",
-                "cannot be combined with `key_field`; set only one of them",
+                "cannot be combined with `key_field`. Set only one of them",
             );
         }
     }

@@ -67,7 +67,7 @@ impl ConnectorConfig for GrpcConfig {
         if self.key_field.is_some() && self.key_metadata.is_some() {
             problems.add(
                 "/key_metadata",
-                "cannot be combined with `key_field`; set only one of them",
+                "cannot be combined with `key_field`. Set only one of them",
             );
         }
     }

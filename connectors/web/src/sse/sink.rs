@@ -112,14 +112,14 @@ impl ConnectorConfig for SseSinkConfig {
         if self.auth_token.as_ref().is_some_and(Secret::is_empty) {
             problems.add(
                 "/auth_token",
-                "is empty; remove it to allow unauthenticated access",
+                "is empty. Remove it to allow unauthenticated access",
             );
         }
         for (index, origin) in self.allowed_origins.iter().enumerate() {
             if !is_origin(origin) {
                 problems.add(
                     format!("/allowed_origins/{index}"),
-                    "is not a valid origin; specify only the scheme, host and port, as in \
+                    "is not a valid origin. Specify only the scheme, host and port, as in \
                      `https://shop.example.com`",
                 );
             }
@@ -237,7 +237,7 @@ impl SinkConnector for SseSink {
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
         let is_unauthenticated = config.auth_token.is_none();
-        let text = "anyone who can reach a node can read the stream; set `auth_token`";
+        let text = "anyone who can reach a node can read the stream. Set `auth_token`";
         Ok(is_unauthenticated
             .then(|| PreflightFinding::new(FindingSeverity::Warning, text))
             .into_iter()

@@ -264,7 +264,7 @@ impl SseListener {
         let mut message = if event.is_too_long {
             let limit = self.config.event_bytes_max;
             let reason = format!(
-                "event `{id}` is longer than {limit} bytes and was discarded; raise `event_bytes_max`"
+                "event `{id}` is longer than {limit} bytes and was discarded. Raise `event_bytes_max`"
             );
             hermod_connectors_kit::unreadable::placeholder(id, self.table.clone(), reason)
         } else {

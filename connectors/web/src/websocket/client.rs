@@ -107,7 +107,7 @@ impl WebSocketClientConnection {
                     self.unreadable = match &error {
                         Error::Capacity(CapacityError::MessageTooLong { max_size, .. }) => {
                             Some(format!(
-                                "it is longer than {max_size} bytes; raise `max_message_bytes`"
+                                "it is longer than {max_size} bytes. Raise `max_message_bytes`"
                             ))
                         }
                         Error::Utf8(_) => {
@@ -220,7 +220,7 @@ fn handshake_error(endpoint: &str, error: Error, credentials: &SecretRedactor) -
                     "selected a subprotocol that is not in `subprotocols`"
                 }
                 SubProtocolError::ServerSentSubProtocolNoneRequested => {
-                    "requires a subprotocol; add it to `subprotocols`"
+                    "requires a subprotocol. Add it to `subprotocols`"
                 }
             };
             ConnectorError::new(

@@ -87,7 +87,7 @@ pub(super) fn list_schema_revocations(plan: &mut MigrationPlan) {
 
 pub(super) fn list_owners(plan: &mut MigrationPlan, source: &DatabaseSchema) {
     const REASON: &str =
-        "it now runs as the tables' owner, and may expose more rows; use `ALTER … OWNER TO`";
+        "it now runs as the tables' owner, and may expose more rows. Use `ALTER … OWNER TO`";
 
     for (kind, name) in &source.owner_dependent {
         plan.left_out
@@ -107,7 +107,7 @@ pub(super) fn add_postgres_database(
         plan,
         source,
         target,
-        "text may sort differently; create the target database with the source's locale",
+        "text may sort differently. Create the target database with the source's locale",
     );
 
     for setting in source

@@ -90,7 +90,7 @@ pub async fn plan_mysql(
             &mut plan,
             &database,
             &target.database,
-            "new tables and the parameters of routines get that; add `--grants`",
+            "new tables and the parameters of routines get that. Add `--grants`",
         );
     }
     privileges::add_mysql_grants(session, &mut plan, target, has_grants).await?;

@@ -28,11 +28,11 @@ pub(super) enum UnfitProgram {
     #[error("the source's user may not read its definition")]
     Hidden,
     #[error(
-        "it runs dynamic SQL or supplies it, and one of its strings names the source database; create it yourself with the target's name"
+        "it runs dynamic SQL or supplies it, and one of its strings names the source database. Create it yourself with the target's name"
     )]
     NamesSource,
     #[error(
-        "one of its strings has a character set of its own, and cannot be read exactly; create it yourself"
+        "one of its strings has a character set of its own, and cannot be read exactly. Create it yourself"
     )]
     InexactString,
 }

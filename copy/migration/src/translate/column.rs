@@ -69,7 +69,7 @@ impl Translation<'_> {
                 if column.default.is_none() {
                     self.leave_out(
                         object("default for"),
-                        format!("{default}; set one with `ALTER TABLE … SET DEFAULT`"),
+                        format!("{default}. Set one with `ALTER TABLE … SET DEFAULT`"),
                     );
                 }
             }

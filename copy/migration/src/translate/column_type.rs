@@ -125,7 +125,7 @@ impl Translation<'_> {
                 && options.len() < offered
             {
                 let reason = format!(
-                    "not all its values fit `{name}`, and `--cast` never rounds or trims one; choose a wider type"
+                    "not all its values fit `{name}`, and `--cast` never rounds or trims one. Choose a wider type"
                 );
                 let object = ObjectName::within(&table.name, "column", &column.name);
                 self.plan.obstacles.push(object.remark(reason));
@@ -162,7 +162,7 @@ impl Translation<'_> {
             && DeclaredType::parse(&column.data_type, engine).is_never_parsed(engine)
         {
             let reason = format!(
-                "`--cast` would store its text as JSON strings; migrate it as text, and then run \
+                "`--cast` would store its text as JSON strings. Migrate it as text, and then run \
                  `ALTER TABLE … ALTER … TYPE {name} USING …::{name}`"
             );
             let object = ObjectName::within(&table.name, "column", &column.name);

@@ -35,10 +35,10 @@ impl Translation<'_> {
             if source.method == IndexMethod::FullText {
                 self.note_change(
                     object(),
-                    "it is a GIN index; rewrite the queries that use MATCH",
+                    "it is a GIN index. Rewrite the queries that use MATCH",
                 );
             } else if is_shortened {
-                self.note_change(object(), "it takes values of any length, but may not serve the same queries; check their plans");
+                self.note_change(object(), "it takes values of any length, but may not serve the same queries. Check their plans");
             } else if has_prefix {
                 self.note_change(
                     object(),
@@ -148,7 +148,7 @@ impl Translation<'_> {
             if self.may_differ_later(&source.expression, original, table) {
                 self.note_change(
                     ObjectName::within(&original.name, "check", &source.name),
-                    "it may judge new rows differently, for example by their case; review it",
+                    "it may judge new rows differently, for example by their case. Review it",
                 );
             }
 

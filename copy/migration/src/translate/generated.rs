@@ -57,7 +57,7 @@ impl Translation<'_> {
                 expression::translate_value(generated, self.source.engine, table)
                     .filter(|_| !self.may_differ_later(generated, original, table))
             else {
-                self.leave_out(object, format!("the column keeps its values, but is no longer computed as {generated}; add a trigger that does so"));
+                self.leave_out(object, format!("the column keeps its values, but is no longer computed as {generated}. Add a trigger that does so"));
                 continue;
             };
 

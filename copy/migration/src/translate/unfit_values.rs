@@ -8,9 +8,9 @@ use crate::{
     token::backquote,
 };
 
-const NUL: &str = "it has a NUL character, which PostgreSQL's text cannot hold; to drop those, add `--to-option on_unsupported_value=drop_nul`, which also handles zero dates and nanoseconds";
-const ZERO_DATE: &str = "it has a zero date, which PostgreSQL lacks; to store NULL instead, add `--to-option on_unsupported_value=set_null`";
-const NANOSECONDS: &str = "it has a time that is finer than PostgreSQL's microseconds; to round those, add `--to-option on_unsupported_value=coerce`";
+const NUL: &str = "it has a NUL character, which PostgreSQL's text cannot hold. To drop those, add `--to-option on_unsupported_value=drop_nul`, which also handles zero dates and nanoseconds";
+const ZERO_DATE: &str = "it has a zero date, which PostgreSQL lacks. To store NULL instead, add `--to-option on_unsupported_value=set_null`";
+const NANOSECONDS: &str = "it has a time that is finer than PostgreSQL's microseconds. To round those, add `--to-option on_unsupported_value=coerce`";
 
 impl Translation<'_> {
     pub(super) async fn find_unfit_values(

@@ -23,7 +23,7 @@ pub(crate) struct ParkedStream {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ParkedReadError {
     #[error(
-        "records {} until {} of `{}` are damaged (segment {}, offset {}); restart the workflow to continue after them",
+        "records {} until {} of `{}` are damaged (segment {}, offset {}). Restart the workflow to continue after them",
         .0.from, .0.to, .0.stream, .0.segment, .0.offset
     )]
     Damaged(LostRange),

@@ -70,7 +70,7 @@ async fn restore_once(
     let mut remote_log = factory.journal(name).await?.ok_or_else(|| {
         let kind = factory.spec().kind;
         RemoteRestoreError::Local(format!(
-            "a `{kind}` sink cannot serve as a remote buffer; use `nats` or `kafka`"
+            "a `{kind}` sink cannot serve as a remote buffer. Use `nats` or `kafka`"
         ))
     })?;
     let mut files = SegmentFileRestorer::new(dir)?;

@@ -93,8 +93,8 @@ impl CrashEvidence {
     /// Returns the reason for the record's dead letter.
     pub(crate) fn reason(self) -> String {
         format!(
-            "quarantined: the process crashed {} times while handling this message (abort, stack overflow or out of memory); \
-             fix the cause before you replay it, or discard it",
+            "quarantined: the process crashed {} times while handling this message (abort, stack overflow or out of memory). \
+             Fix the cause before you replay it, or discard it",
             self.crashes
         )
     }

@@ -52,7 +52,7 @@ impl ChunkPrefetcher {
                 Some(chunk) => Ok(chunk?),
                 // This is never called after an error, so the task must have died.
                 None => Err(StopReason::failed(
-                    "the buffer prefetch task died; see stderr for details",
+                    "the buffer prefetch task died. See stderr for details",
                 )),
             },
         }

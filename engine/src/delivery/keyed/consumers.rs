@@ -331,7 +331,7 @@ impl ConsumerQueue {
                     .to_owned(),
             );
         }
-        queues.waiting(KEYLESS).filter(|records| !records.is_empty()).map(|_| "messages without a key are handed out one at a time; set `shard_key`, or `ordered: false` to give up all order".to_owned())
+        queues.waiting(KEYLESS).filter(|records| !records.is_empty()).map(|_| "messages without a key are handed out one at a time. Set `shard_key`, or `ordered: false` to give up all order".to_owned())
     }
 }
 

@@ -237,7 +237,7 @@ impl KeyedStatus {
         };
         let is_unproven = scheduler.last_failure() != Some(FailureClass::Refused);
         let advice = if is_stalled && is_unproven && !queues.has_key(BARRIERS) {
-            ". This looks like an outage; if it is none, give up the key with `hermod workflow unblock --key`"
+            ". This looks like an outage. If it is none, give up the key with `hermod workflow unblock --key`"
         } else {
             ""
         };
@@ -263,15 +263,15 @@ impl KeyedStatus {
 
         Some(match self.delivery.ordering.lanes {
             LaneKey::Total => {
-                "all messages are sent in order, one request at a time; to send them concurrently, \
+                "all messages are sent in order, one request at a time. To send them concurrently, \
                  allow several `lanes` and set `shard_key`, or `ordered: false` since edition 2"
             }
             _ if self.delivery.target.factory.terms().requests.is_some() => {
-                "messages without a key are sent in order, one request at a time; to send them \
+                "messages without a key are sent in order, one request at a time. To send them \
                  concurrently, set `shard_key` to a field that they have, or `ordered: false` since edition 2"
             }
             _ => {
-                "messages without a key are written in order, one batch at a time; to write them \
+                "messages without a key are written in order, one batch at a time. To write them \
                  concurrently, set `shard_key` to a field that they have"
             }
         })

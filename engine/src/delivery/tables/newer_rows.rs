@@ -24,7 +24,7 @@ use crate::{
     storage::resend_mark::ResendMark,
 };
 
-const REFUSAL_REASON: &str = "not replayed, because a newer message has the same key; discard \
+const REFUSAL_REASON: &str = "not replayed, because a newer message has the same key. Discard \
                               it, or replay it with the option to overwrite newer rows (`--overwrite`)";
 
 /// The state that all writers of one sink share.

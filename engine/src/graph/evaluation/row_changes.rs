@@ -199,8 +199,8 @@ fn exit_message(
         format!("step `{step}` needs the old value of column `{column}`; {FULL_IDENTITY_HINT}")
     } else {
         format!(
-            "an updated row no longer passes step `{step}`, so the copy may have its old values; \
-             set `on_row_exit` on the step, then request a snapshot"
+            "an updated row no longer passes step `{step}`, so the copy may have its old values. \
+             Set `on_row_exit` on the step, then request a snapshot"
         )
     };
     Some(change.notice(reason))

@@ -123,7 +123,7 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
         if self.expanded_bytes > EXPANSION_BYTES_MAX {
             let mib = EXPANSION_BYTES_MAX >> 20;
             return Err(TransformError::new(format!(
-                "the steps expand the message to more than {mib} MiB; split it into smaller messages"
+                "the steps expand the message to more than {mib} MiB. Split it into smaller messages"
             )));
         }
         Ok(StepProgress::Done)

@@ -125,7 +125,7 @@ impl OperatorContext<'_> {
         let time = Timestamp::from_millisecond(time_ms)
             .map_or_else(|_| time_ms.to_string(), |time| time.to_string());
         Err(TransformError::new(format!(
-            "the event time {time} is in a window that has already closed; increase `wait` or \
+            "the event time {time} is in a window that has already closed. Increase `wait` or \
              connect the `late` branch"
         )))
     }

@@ -364,7 +364,7 @@ fn reports_each_config_error_with_its_pointer() {
         ),
         (
             json!({"conditions": [{"field": "a", "operator": "exists", "valeu": 1}]}),
-            "/conditions/0/valeu: unknown key `valeu`; did you mean `value`?",
+            "/conditions/0/valeu: unknown key `valeu`. Did you mean `value`?",
         ),
         (
             json!({"conditions": [{"field": "a", "operator": "exists"}], "value": 1}),

@@ -61,7 +61,7 @@ impl TypedStep for DropFieldsStep {
             (true, true) => Err(("fields", "must list at least one field".to_owned())),
             (false, false) => Err((
                 "only",
-                "cannot be combined with `fields`; set only one of them".to_owned(),
+                "cannot be combined with `fields`. Set only one of them".to_owned(),
             )),
         }
     }

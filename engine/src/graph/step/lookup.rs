@@ -148,7 +148,7 @@ impl LookupStep {
             Some(Ok(lookup)) => Ok(Arc::new(LookupClient::new(lookup, self.rate_limit))),
             Some(Err(problems)) => Err(problems.to_string()),
             None => Err(
-                "the source is no longer in the workflow; restore it until the existing backlog \
+                "the source is no longer in the workflow. Restore it until the existing backlog \
                  has been delivered"
                     .to_owned(),
             ),

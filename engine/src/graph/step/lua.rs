@@ -52,7 +52,7 @@ impl TypedStep for LuaStep {
 
     #[cfg(not(feature = "lua"))]
     fn from_config(_: LuaConfig) -> Result<Self, (&'static str, String)> {
-        let message = "cannot run because Lua is not built into this binary; build with the `lua` feature, or \
+        let message = "cannot run because Lua is not built into this binary. Build with the `lua` feature, or \
          use a `mapping` step with a VRL program";
         Err(("script", message.to_owned()))
     }

@@ -131,7 +131,7 @@ fn read_program(
     if let Some(key) = conflicting.or(section.value("fields").map(|_| "fields")) {
         report.error(
             section.pointer_to(key),
-            "cannot be combined with `vrl`; set the field in the program, or remove `vrl`",
+            "cannot be combined with `vrl`. Set the field in the program, or remove `vrl`",
         );
         return None;
     }
@@ -234,7 +234,7 @@ impl FieldAssignment {
         let (parts, is_exact) = (segments(path), path.starts_with('/'));
         if parts.len() > DEPTH_MAX || (!is_exact && parts.iter().any(String::is_empty)) {
             let message = format!(
-                "`{path}` is not a valid path; use up to {DEPTH_MAX} dot-separated names, or a \
+                "`{path}` is not a valid path. Use up to {DEPTH_MAX} dot-separated names, or a \
                  JSON pointer such as `/labels/owner.mail`"
             );
             report.error(pointer, message);
@@ -243,7 +243,7 @@ impl FieldAssignment {
         if let Some((prefix, field)) = path_prefix(path) {
             let message = format!(
                 "sets the top-level `{field}` if it exists, and otherwise `{field}` inside a \
-                 field named `{prefix}`; to always set the top-level field, write `{field}`"
+                 field named `{prefix}`. To always set the top-level field, write `{field}`"
             );
             report.warn(pointer, message);
         }
@@ -333,7 +333,7 @@ fn set_error(root: &Value, error: &PathError) -> TransformError {
         && let Some(rest) = path.strip_prefix(at.as_str())
     {
         return TransformError::new(format!(
-            "cannot set `{path}` because `{at}` is an array; use `{at}.*{rest}` to set it in every element"
+            "cannot set `{path}` because `{at}` is an array. Use `{at}.*{rest}` to set it in every element"
         ));
     }
     TransformError::new(error.to_string())

@@ -131,7 +131,7 @@ fn hash_key(strategy: MaskStrategy, key: Option<&Secret>) -> Result<Option<Hmac<
         };
     };
     if key.literal().is_some() {
-        let message = "must not be a literal, which anyone who can read the workflow would see; use \
+        let message = "must not be a literal, which anyone who can read the workflow would see. Use \
          `${env:NAME}` or `${file:PATH}`";
         return Err(message.to_owned());
     }

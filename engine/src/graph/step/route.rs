@@ -109,7 +109,7 @@ fn switch_field(
     if field != "" {
         report.unknown_keys.push(ConfigProblem {
             pointer: section.pointer_to("field"),
-            message: "unknown key `field`; set it in each of the `rules`, or use a `switch`"
+            message: "unknown key `field`. Set it in each of the `rules`, or use a `switch`"
                 .to_owned(),
         });
     }

@@ -44,7 +44,7 @@ pub(super) struct WaitConfig {
 impl ConnectorConfig for WaitConfig {
     fn check(&self, problems: &mut hermod_sdk::ConfigProblems) {
         if self.duration.is_none() && self.until.is_none() {
-            problems.add("/for", "is missing; set it to a delay such as `10m`, or set `until` to the path of a timestamp field");
+            problems.add("/for", "is missing. Set it to a delay such as `10m`, or set `until` to the path of a timestamp field");
         }
     }
 

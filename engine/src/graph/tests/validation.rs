@@ -54,7 +54,7 @@ fn reports_each_graph_error_with_its_pointer() {
         (
             vec![source(), sink("o")],
             vec![labeled("in", "o", "true")],
-            "/edges/0/config/label: a `source` step has no branches, so `true` is invalid; remove the label, or branch with a `condition` step",
+            "/edges/0/config/label: a `source` step has no branches, so `true` is invalid. Remove the label, or branch with a `condition` step",
         ),
         (
             vec![
@@ -206,7 +206,7 @@ fn reports_each_step_error_with_its_pointer() {
         (
             "mapping",
             json!({"feilds": {"a": 1}}),
-            "/nodes/1/config/fields: at least one field is required: `fields: {PATH: VALUE}`\n/nodes/1/config/feilds: unknown key `feilds`; did you mean `fields`?",
+            "/nodes/1/config/fields: at least one field is required: `fields: {PATH: VALUE}`\n/nodes/1/config/feilds: unknown key `feilds`. Did you mean `fields`?",
         ),
         (
             "mapping",

@@ -37,7 +37,7 @@ pub(in crate::import) fn database(
         connector::lookup_config(source, &name)?
     } else {
         let message = format!(
-            "the file does not contain lookup database `{source_id}`; add its address to `{id}` \
+            "the file does not contain lookup database `{source_id}`. Add its address to `{id}` \
              under `sources`: `connection_string: \"${{env:NAME}}\"`"
         );
         context.remarks.left_out(pointer, message);
@@ -84,7 +84,7 @@ fn configure_query(settings: LegacyConfig<'_>, config: &mut Value) -> Result<(),
     if parameterized.keys.is_empty() {
         return Err(
             "the query is the same for every message, but a `lookup` step needs a key from each \
-         message; set constant values with a `mapping` step"
+         message. Set constant values with a `mapping` step"
                 .to_owned(),
         );
     }
@@ -118,7 +118,7 @@ fn select(table: &str, condition: &str) -> Result<String, String> {
     let parts: Option<Vec<_>> = parts.collect();
     let parts = parts.filter(|_| is_name(table));
     let parts = parts.ok_or(
-        "`table` and `whereClause` must contain only plain names and values; put the statement in \
+        "`table` and `whereClause` must contain only plain names and values. Put the statement in \
      `query`, using `$1` for the first of `keys`",
     )?;
     Ok(format!(

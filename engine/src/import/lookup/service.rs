@@ -78,7 +78,7 @@ fn configure_request(
         .map_or(url.len(), |offset| host_start + offset);
     let (address, path) = url.split_at(host_end);
     if address.contains("{{") {
-        return Err("the host cannot vary per message; use a fixed host in the URL".to_owned());
+        return Err("the host cannot vary per message. Use a fixed host in the URL".to_owned());
     }
     let parameterized = ParameterizedTemplate::parse(path, |number| format!("{{{number}}}"))?;
     let (templated, constant): (Vec<_>, Vec<_>) = pairs(settings, "queryParams")?
@@ -106,7 +106,7 @@ fn configure_request(
         config["keys"] = parameterized.keys.into();
     } else {
         return Err(
-            "both the URL and the parameters contain placeholders; put them all in `path`, for \
+            "both the URL and the parameters contain placeholders. Put them all in `path`, for \
          example `/users/{1}?shop={2}`"
                 .to_owned(),
         );

@@ -11,9 +11,9 @@ use hermod_sdk::{
 use super::{PendingAppends, SourceReader, SourceReaderOutcome};
 use crate::{primitives::stop::StopReason, tables::SaveUrgency};
 
-const ACCEPTED_REASON: &str = "changes are missing, because a user has accepted a gap in the source; \
-     run `hermod verify --repair`, or request a snapshot";
-const ROLLBACK_REASON: &str = "the source has gone back in time; request a snapshot";
+const ACCEPTED_REASON: &str = "changes are missing, because a user has accepted a gap in the source. \
+     Run `hermod verify --repair`, or request a snapshot";
+const ROLLBACK_REASON: &str = "the source has gone back in time. Request a snapshot";
 
 #[derive(Default)]
 pub(crate) struct GapRecovery {

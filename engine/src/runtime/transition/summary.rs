@@ -98,7 +98,7 @@ impl Transition {
     fn obstacle_to_start(&self, edit: &EditCircumstances<'_>) -> Option<String> {
         if let Some(removal) = self.stranded().next() {
             return Some(format!(
-                "the version has no `{}`, for which {} waiting; let it catch up first, discard its backlog, or hand that to a new sink",
+                "the version has no `{}`, for which {} waiting. Let it catch up first, discard its backlog, or hand that to a new sink",
                 removal.sink,
                 are(removal.messages),
             ));
@@ -108,18 +108,18 @@ impl Transition {
         }
         if let Some((id, owner)) = &self.taken_id {
             return Some(format!(
-                "sink `{owner}` still has messages that it parked as `{id}`; give the new sink another ID"
+                "sink `{owner}` still has messages that it parked as `{id}`. Give the new sink another ID"
             ));
         }
         self.abandoned.as_ref().map(|left| {
             format!(
-                "{} waiting in the current buffer, which the version does not use; let them be delivered first, or skip them",
+                "{} waiting in the current buffer, which the version does not use. Let them be delivered first, or skip them",
                 are(left.messages())
             )
         })
         .or_else(|| {
             (edit.state.is_moved_by(edit.plan) && edit.remote_dead_letters > 0).then(|| {
-                "the current buffer has dead letters, and the version does not use it; replay or discard them first".to_owned()
+                "the current buffer has dead letters, and the version does not use it. Replay or discard them first".to_owned()
             })
         })
     }
@@ -141,7 +141,7 @@ impl Transition {
             .as_ref()
             .filter(|_| edit.request.is_rollback && is_stuck)?;
         Some(format!(
-            "messages are waiting for step `{step}`, whose source this version lacks, and they cannot get its steps because {obstacle}; let them pass first, or skip them"
+            "messages are waiting for step `{step}`, whose source this version lacks, and they cannot get its steps because {obstacle}. Let them pass first, or skip them"
         ))
     }
 

@@ -59,7 +59,7 @@ impl OperatorRunnerInner {
         state: &mut OperatorRuntimeState,
     ) -> Result<(), ConnectorError> {
         if state.is_in_doubt {
-            let message = "the outcome of the last write is unknown; restart the workflow";
+            let message = "the outcome of the last write is unknown. Restart the workflow";
             return Err(ConnectorError::new(ErrorKind::Internal, message));
         }
         if state.pending_write.is_none() {

@@ -12,7 +12,7 @@ use crate::tables::{
 const EVENTS_MAX: usize = 1_000;
 
 const DIVERGED_REASON: &str = "the target lacks changes that it had committed, so it was \
-     replaced, restored from a backup or failed over; run `hermod verify --repair`";
+     replaced, restored from a backup or failed over. Run `hermod verify --repair`";
 
 impl TrackerState {
     pub(in crate::tables) fn set_latest_loss(&mut self, sink: &str, latest: LostMessages) {

@@ -57,7 +57,7 @@ impl Edition {
             // In edition 1 this selects the original behavior, and in YAML it can be meant as a word.
             if config.get(&key).is_some_and(Value::is_null) {
                 let message = format!(
-                    "must not be null in edition {self}; omit it to get {value}, or write a value in quotes"
+                    "must not be null in edition {self}. Omit it to get {value}, or write a value in quotes"
                 );
                 problems.add(format!("/{key}"), message);
             }

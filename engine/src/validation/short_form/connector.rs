@@ -99,7 +99,7 @@ pub(super) fn read(
             && !entry.has("config")
         {
             let message = format!(
-                "`id` is ambiguous, because `{}` has an option of that name; put all its options \
+                "`id` is ambiguous, because `{}` has an option of that name. Put all its options \
                  under `config`, and the {role}'s own `id`, if any, next to `config`",
                 entry.kind
             );
@@ -117,7 +117,7 @@ pub(super) fn read(
                 entry.set_id(&id);
             } else {
                 let message = format!(
-                    "two `{}` {role}s have no `id`; give the new one an `id`, so that the other \
+                    "two `{}` {role}s have no `id`. Give the new one an `id`, so that the other \
                      keeps its progress as `{id}`",
                     entry.kind
                 );
@@ -179,7 +179,7 @@ fn read_reference(
     if !field.key.is_empty() && field.key != id {
         problems.add(
             &field.pointer,
-            format!("a saved {role} keeps its ID; list it as `{id}`"),
+            format!("a saved {role} keeps its ID. List it as `{id}`"),
         );
     }
     entry.set_id(id);

@@ -72,7 +72,7 @@ pub fn expand_despite_errors(
     {
         problems.add(
             &misplaced.pointer,
-            "a source has no steps of its own; list them under the top-level `steps`",
+            "a source has no steps of its own. List them under the top-level `steps`",
         );
     }
     // These have been reported.
@@ -132,7 +132,7 @@ fn top_level_fields(document: &Value, problems: &mut ConfigProblems) -> Vec<Loca
         if !workflow.value.is_object() {
             problems.add(
                 &workflow.pointer,
-                "must be an object; to name the workflow, use `id`",
+                "must be an object. To name the workflow, use `id`",
             );
         }
         fields.extend(workflow.members());
@@ -141,12 +141,12 @@ fn top_level_fields(document: &Value, problems: &mut ConfigProblems) -> Vec<Loca
 
     for LocatedField { key, pointer, .. } in &fields {
         if is_step_type(key) {
-            let message = format!("`{key}` is a step; list it under `steps`, as `- {key}: …`");
+            let message = format!("`{key}` is a step. List it under `steps`, as `- {key}: …`");
             problems.add(pointer, message);
         } else if let Some(section) = keys::intended_section(key).filter(|section| section != key) {
             problems.add(
                 pointer,
-                format!("unknown key `{key}`; did you mean `{section}`?"),
+                format!("unknown key `{key}`. Did you mean `{section}`?"),
             );
         }
     }
@@ -194,7 +194,7 @@ fn resolve_id(
     let mut id = default_id.or(name).unwrap_or_default().replace(' ', "-");
     check_id(&id, "", &mut report);
     if !report.problems.is_empty() {
-        problems.add("", "`id` is missing; name the workflow, as in `id: orders`");
+        problems.add("", "`id` is missing. Name the workflow, as in `id: orders`");
         SPARE_ID.clone_into(&mut id);
     }
     fields.insert(0, LocatedField::new("id", id.as_str(), ""));
@@ -211,7 +211,7 @@ fn read_connectors(
     let singular = take(fields, role);
     let plural = take(fields, &format!("{role}s"));
     if let (Some(_), Some(plural)) = (&singular, &plural) {
-        let message = format!("conflicts with `{role}`; list all {role}s under `{role}s`");
+        let message = format!("conflicts with `{role}`. List all {role}s under `{role}s`");
         problems.add(&plural.pointer, message);
     }
 
@@ -235,7 +235,7 @@ fn read_connectors(
         let example = connector::example(role);
         problems.add(
             section.map_or_default(|section| section.pointer),
-            format!("the workflow has no {role}; add one, such as `{role}: {example}`"),
+            format!("the workflow has no {role}. Add one, such as `{role}: {example}`"),
         );
     }
     vec![ShortEntry::stand_in(role)]

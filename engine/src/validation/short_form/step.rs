@@ -67,7 +67,7 @@ pub(super) fn read(
 
         if GRAPH_TYPES.contains(&step.kind.as_str()) {
             let message = format!(
-                "a `{}` step needs `nodes` and `edges`; remove it, run `hermod convert` to get the \
+                "a `{}` step needs `nodes` and `edges`. Remove it, run `hermod convert` to get the \
                  long form, and add it there",
                 step.kind
             );
@@ -171,7 +171,7 @@ fn reject_common_mistakes(step: &ShortEntry, problems: &mut ConfigProblems) {
     match (step.kind.as_str(), program) {
         (kind @ ("filter" | "mapping"), Some(field)) => {
             let message = format!(
-                "unknown key `{}`; did you mean `vrl`? The step can also be written as `- {kind}: …`",
+                "unknown key `{}`. Did you mean `vrl`? The step can also be written as `- {kind}: …`",
                 field.key
             );
             problems.add(&field.pointer, message);
@@ -183,7 +183,7 @@ fn reject_common_mistakes(step: &ShortEntry, problems: &mut ConfigProblems) {
         ),
         ("rename", _) => problems.add(
             &step.pointer,
-            "`fields` is missing; write `rename: {fields: {OLD: NEW}}`",
+            "`fields` is missing. Write `rename: {fields: {OLD: NEW}}`",
         ),
         _ => {}
     }
@@ -198,7 +198,7 @@ fn derive_ids(steps: &mut [ShortEntry], prefix: &str, problems: &mut ConfigProbl
         let mut id = format!("{prefix}{}", step.kind);
         if has_stored_state(&step.kind) && taken.contains(&id) {
             let message = format!(
-                "two steps would be named `{id}`; give the new one an `id`, so that the other \
+                "two steps would be named `{id}`. Give the new one an `id`, so that the other \
                  keeps its state"
             );
             problems.add(&step.pointer, message);

@@ -16,7 +16,7 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "/workflow/buffer",
             json!({}),
             "/workflow/buffer",
-            "`type` is missing; use `file`, `cluster`, `ring`, `nats` or `kafka`",
+            "`type` is missing. Use `file`, `cluster`, `ring`, `nats` or `kafka`",
         ),
         (
             "/workflow/buffer",
@@ -34,7 +34,7 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "/workflow/acknowledge",
             json!("replicated"),
             "/workflow/acknowledge",
-            "`replicated` requires a buffer of type `cluster`, `nats` or `kafka`; use `durable`",
+            "`replicated` requires a buffer of type `cluster`, `nats` or `kafka`. Use `durable`",
         ),
         (
             "/workflow/acknowledge",
@@ -64,7 +64,7 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "/workflow/steps",
             json!([]),
             "/workflow/steps",
-            "unknown key `steps`; did you mean `nodes`?",
+            "unknown key `steps`. Did you mean `nodes`?",
         ),
         (
             "/workflow/something",
@@ -76,13 +76,13 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "/workflow/require",
             json!({"confirm": "durable"}),
             "/workflow/require/confirm",
-            "unknown key `confirm`; did you mean `confirms`?",
+            "unknown key `confirm`. Did you mean `confirms`?",
         ),
         (
             "/workflow/id",
             json!("x".repeat(101)),
             "/workflow/id",
-            "is invalid; use up to 100 letters",
+            "is invalid. Use up to 100 letters",
         ),
         ("/workflow/id", json!(5), "/workflow/id", "must be a string"),
         (

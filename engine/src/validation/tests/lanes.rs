@@ -70,7 +70,7 @@ fn rejects_lanes_that_would_break_guarantee() {
     bundle["sinks"][0]["type"] = json!("fake");
     assert_rejected(&bundle, "/sinks/0/lanes", "one writer at a time");
     bundle["sinks"][0].as_object_mut().unwrap().remove("lanes");
-    assert_rejected(&bundle, "/workflow/shard_key", "set `lanes: 1`");
+    assert_rejected(&bundle, "/workflow/shard_key", "Set `lanes: 1`");
 
     let mut bundle = sharded("shard_key", "customer.id");
     bundle["sinks"][0]["encode"] = json!({"format": "csv", "columns": ["a"]});

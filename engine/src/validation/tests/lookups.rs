@@ -94,7 +94,7 @@ fn workflow_tests_use_stubbed_answers_instead_of_querying() {
         .map(|item| item.failures.join("; "))
         .collect();
     assert_eq!(failures[..2], ["", ""]);
-    let reason = "no lookup result for `9`: sources are not queried here; provide the result under `answers` in the test";
+    let reason = "no lookup result for `9`: sources are not queried here. Provide the result under `answers` in the test";
     assert!(failures[2].contains(reason), "{}", failures[2]);
 
     let message = Message::new("m", r#"{"id":7}"#);

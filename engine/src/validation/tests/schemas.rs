@@ -82,7 +82,7 @@ fn reports_schema_errors_with_pointers() {
         (
             json!({"schema": "registry:ordr"}),
             "/workflow/schema",
-            "did you mean `order`?",
+            "Did you mean `order`?",
         ),
         (
             json!({"schema": "registry:order@2"}),

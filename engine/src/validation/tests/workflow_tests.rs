@@ -66,7 +66,7 @@ fn reports_invalid_tests_with_pointers() {
     let error = error.unwrap_err();
     for expected in [
         "/workflow/tests/0/expect/nowhere: unknown sink `nowhere`",
-        "/workflow/tests/1/message/paylod: unknown key `paylod`; did you mean `payload`?",
+        "/workflow/tests/1/message/paylod: unknown key `paylod`. Did you mean `payload`?",
         "/workflow/tests/2: `message` is missing",
         "/workflow/tests/3: `name` is missing",
         "/workflow/tests/3: the test has no expectations",

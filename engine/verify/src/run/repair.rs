@@ -110,7 +110,7 @@ impl TableRun<'_> {
             self.resnapshot().await?;
         }
         self.report.add_note(
-            "some rows still differ after they were copied again; check the workflow's dead letters",
+            "some rows still differ after they were copied again. Check the workflow's dead letters",
         );
         self.record(differences);
         Ok(())

@@ -92,7 +92,7 @@ impl<'a> TableRun<'a> {
             let reason = match result {
                 // I12: a row that was not judged may be wrong.
                 Ok(None) if self.report.in_flight > 0 => format!(
-                    "{} of its rows kept changing and could not be judged; verify again when they \
+                    "{} of its rows kept changing and could not be judged. Verify again when they \
                      change less often",
                     self.report.in_flight
                 ),

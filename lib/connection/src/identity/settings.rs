@@ -187,7 +187,7 @@ impl IdentitySettings {
         problems: &mut ConfigProblems,
     ) {
         for (name, _) in alternatives.iter().filter(|(_, is_set)| *is_set) {
-            let message = format!("conflicts with `{name}`; set only one of them");
+            let message = format!("conflicts with `{name}`. Set only one of them");
             problems.add("/identity", message);
         }
         match self {
@@ -264,7 +264,7 @@ fn check_origin(
 ) {
     if uses_instance {
         for (name, _) in own.iter().filter(|(_, is_set)| *is_set) {
-            let message = "conflicts with `instance_credentials`; set only one of them";
+            let message = "conflicts with `instance_credentials`. Set only one of them";
             problems.add(format!("/identity/{name}"), message);
         }
         return;
@@ -290,7 +290,7 @@ fn check_host_label(name: &str, value: Option<&str>, extra: &str, problems: &mut
 fn check_token_url(text: &str, problems: &mut ConfigProblems) {
     let message = match Url::parse(text) {
         Ok(url) if !url.username().is_empty() || url.password().is_some() => {
-            "must not contain credentials; use `client_id` and `client_secret`"
+            "must not contain credentials. Use `client_id` and `client_secret`"
         }
         Ok(url) if matches!(url.scheme(), "http" | "https") => return,
         _ => "is not an HTTP or HTTPS URL",

@@ -144,7 +144,7 @@ fn convert_row(row: &mut Value, columns: &[Column]) -> Result<(), TransformError
         };
         *value = converted.ok_or_else(|| {
             TransformError::new(format!(
-                "the value of `{}` has no representation in Debezium's schema; replace it with a \
+                "the value of `{}` has no representation in Debezium's schema. Replace it with a \
                  `mapping` step, or turn off `include_schema`",
                 column.name
             ))

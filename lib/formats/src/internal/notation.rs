@@ -28,7 +28,7 @@ pub fn check_replay(message: &mut Message) {
     };
 
     let reason = format!(
-        "the value of `{name}` is ambiguous outside its file; write a number without quotes or \
+        "the value of `{name}` is ambiguous outside its file. Write a number without quotes or \
          grouping, as in 1234.5, and a date as in \"2026-02-01\""
     );
     message.metadata.set(MessageMetadata::UNREADABLE, reason);

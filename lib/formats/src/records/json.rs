@@ -165,7 +165,7 @@ impl InvalidJsonValue {
             error.split(" at line ").next().unwrap_or_default()
         };
         let message = format!(
-            "invalid JSON: {cause}; fix it, or set `json_layout` to read the values without validation"
+            "invalid JSON: {cause}. Fix it, or set `json_layout` to read the values without validation"
         );
         RecordFormatError::other(u32::try_from(number).ok(), message).about(excerpt)
     }

@@ -138,7 +138,7 @@ pub fn encoding(name: &str) -> Option<&'static Encoding> {
 pub fn check_encoding(name: &str, problems: &mut ConfigProblems) {
     if !encoding(name).is_some_and(is_readable) {
         let message = format!(
-            "unsupported encoding `{name}`; use `utf-8`, `utf-16le`, `utf-16be`, `windows-1250` \
+            "unsupported encoding `{name}`. Use `utf-8`, `utf-16le`, `utf-16be`, `windows-1250` \
              to `windows-1258`, an ISO 8859 encoding such as `iso-8859-2`, `shift_jis`, \
              `euc-jp`, `euc-kr`, `gbk`, `gb18030` or `big5`"
         );

@@ -80,7 +80,7 @@ impl RecordFormatError {
 
     fn hint(&self) -> String {
         self.key
-            .map_or_else(String::new, |key| format!("; set `{key}`"))
+            .map_or_else(String::new, |key| format!(". Set `{key}`"))
     }
 }
 
@@ -306,7 +306,7 @@ pub fn encoding(
         }
         EncodingVerdict::Binary => {
             let message = format!(
-                "the input is binary data, not text; set `format: {}` to read it unchanged",
+                "the input is binary data, not text. Set `format: {}` to read it unchanged",
                 options.names.raw
             );
             Err(RecordFormatError::other(None, message))

@@ -59,12 +59,12 @@ pub fn check(text: &[u8], options: &RecordOptions) -> Result<(), RecordFormatErr
         .into_iter()
         .any(starts_with)
     {
-        let message = "the input is HTML or XML, not CSV; save it as CSV or as a workbook";
+        let message = "the input is HTML or XML, not CSV. Save it as CSV or as a workbook";
         return Err(RecordFormatError::other(None, message));
     }
     if options.has_header && (starts_with("{\"") || starts_with("[{")) {
         let message = format!(
-            "the input looks like JSON; set `format: {}`, or set `delimiter` if it is CSV",
+            "the input looks like JSON. Set `format: {}`, or set `delimiter` if it is CSV",
             options.names.json
         );
         return Err(RecordFormatError::other(None, message));
@@ -82,7 +82,7 @@ pub fn check(text: &[u8], options: &RecordOptions) -> Result<(), RecordFormatErr
     if lines.iter().any(|line| is_rule(line))
         && lines.iter().any(|line| is_framed(line) && !is_rule(line))
     {
-        let message = "the input is a formatted text table with border lines; export it as CSV, or set `delimiter`";
+        let message = "the input is a formatted text table with border lines. Export it as CSV, or set `delimiter`";
         return Err(RecordFormatError::other(None, message));
     }
     Ok(())
@@ -319,7 +319,7 @@ impl DelimiterCandidate {
             None => Ok(()),
             Some((_, row)) => {
                 let message =
-                    "mixed CR and LF line endings; save the file with consistent line endings"
+                    "mixed CR and LF line endings. Save the file with consistent line endings"
                         .to_owned();
                 Err(RecordFormatError::new(
                     "line_end",

@@ -111,7 +111,7 @@ fn check_delimiters(text: &[u8], options: &RecordOptions) -> Result<(), RecordFo
     let is_excessive = |delimiter| memchr::memchr_iter(delimiter, text).count() > DELIMITERS_MAX;
     if text.len() > DELIMITERS_MAX && candidates.any(is_excessive) {
         let message =
-            format!("the input has more than {DELIMITERS_MAX} fields; split it into smaller parts");
+            format!("the input has more than {DELIMITERS_MAX} fields. Split it into smaller parts");
         return Err(RecordFormatError::other(None, message));
     }
     Ok(())

@@ -99,7 +99,7 @@ fn choose_sheet(
                 None => return Ok((name, cells)),
                 Some((first, _)) => {
                     let message = format!(
-                        "has data in both sheets `{first}` and `{name}`; set `sheet` to choose one"
+                        "has data in both sheets `{first}` and `{name}`. Set `sheet` to choose one"
                     );
                     return Err(invalid_data(message));
                 }
@@ -135,7 +135,7 @@ fn check_formulas(
         if let Some((row, column)) = positions.find(|cell| is_empty_cell(*cell)) {
             let cell = format!("{}{}", column_name(column), row + 1);
             return Err(invalid_data(format!(
-                "has an uncalculated formula in cell `{cell}` of sheet `{name}`; open and save \
+                "has an uncalculated formula in cell `{cell}` of sheet `{name}`. Open and save \
                  it in a spreadsheet application"
             )));
         }
@@ -161,7 +161,7 @@ fn read_bytes(mut book: impl Read + Seek) -> io::Result<WorkbookBytes> {
     if length > BYTES_MAX {
         let max = BYTES_MAX >> 20;
         return Err(invalid_data(format!(
-            "is a workbook larger than {max} MiB; save it as CSV"
+            "is a workbook larger than {max} MiB. Save it as CSV"
         )));
     }
     let mut bytes = Vec::with_capacity(length as usize);
@@ -171,7 +171,7 @@ fn read_bytes(mut book: impl Read + Seek) -> io::Result<WorkbookBytes> {
 }
 
 fn open(bytes: WorkbookBytes, limit: MemoryLimit) -> io::Result<Sheets<WorkbookBytes>> {
-    const ENCRYPTED: &str = "is encrypted; save it without its password";
+    const ENCRYPTED: &str = "is encrypted. Save it without its password";
 
     let corrupt = |error: &dyn std::fmt::Display| {
         invalid_data(format!("is a workbook that cannot be read: {error}"))
@@ -202,7 +202,7 @@ fn open(bytes: WorkbookBytes, limit: MemoryLimit) -> io::Result<Sheets<WorkbookB
         decompressed_bytes += io::copy(&mut part.take(max), &mut io::sink())?;
         if decompressed_bytes >= max {
             return Err(invalid_data(
-                "is a workbook that is too large when decompressed; save it as CSV",
+                "is a workbook that is too large when decompressed. Save it as CSV",
             ));
         }
     }
@@ -224,7 +224,7 @@ fn open(bytes: WorkbookBytes, limit: MemoryLimit) -> io::Result<Sheets<WorkbookB
             .map_err(|error| corrupt(&error))
     } else {
         Err(invalid_data(
-            "is a zip archive, not a workbook; extract it first",
+            "is a zip archive, not a workbook. Extract it first",
         ))
     }
 }

@@ -53,7 +53,7 @@ impl RegistryEndpoint {
         if !self.url.username().is_empty() || self.url.password().is_some() {
             problems.add(
                 "/url",
-                "must not contain credentials; use `username` and `password` instead",
+                "must not contain credentials. Use `username` and `password` instead",
             );
         }
         check_transport((self.tls.as_ref(), None), None, problems);
@@ -114,7 +114,7 @@ impl RegistryTransport {
         let (status, bytes, secrets) = self.exchange(path, body).await?;
         let unexpected = || {
             let message = format!(
-                "unexpected response ({status}) from `{base}`; check that it is a schema registry"
+                "unexpected response ({status}) from `{base}`. Check that it is a schema registry"
             );
             ConnectorError::new(ErrorKind::Unavailable, message)
         };

@@ -19,7 +19,7 @@ pub(super) fn decode(
     }
     let frame = RegistryFrame::of_key(message).ok_or_else(|| {
         TransformError::new(
-            "the key has no schema registry ID; remove `keys` if keys are plain text",
+            "the key has no schema registry ID. Remove `keys` if keys are plain text",
         )
     })?;
     let schema = client.schema(&frame.id).map_err(TransformError::new)?;
@@ -50,7 +50,7 @@ pub(super) fn encode(
         .ok()
         .filter(|text| !text.starts_with('\0'));
     let text = text.ok_or_else(|| {
-        TransformError::new("the key is binary; decode it first with `keys: true`")
+        TransformError::new("the key is binary. Decode it first with `keys: true`")
     })?;
     // Text such as `7` is a string if the schema takes one.
     let data =

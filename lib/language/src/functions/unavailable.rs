@@ -3,7 +3,7 @@
 /// Why functions are left out, and their names.
 const UNAVAILABLE: &[(&str, &[&str])] = &[
     (
-        "its patterns can take unbounded time; use `parse_regex` or `match`",
+        "its patterns can take unbounded time. Use `parse_regex` or `match`",
         &["match_datadog_query", "parse_grok", "parse_groks"],
     ),
     (
@@ -11,11 +11,11 @@ const UNAVAILABLE: &[(&str, &[&str])] = &[
         &["decode_lz4", "parse_ddtags", "parse_ruby_hash"],
     ),
     (
-        "it would misread numbers; use `parse_json`",
+        "it would misread numbers. Use `parse_json`",
         &["parse_aws_cloudwatch_log_subscription_message"],
     ),
     (
-        "its result would change when a message is reprocessed; use `uuid_v4` or the `sample` step",
+        "its result would change when a message is reprocessed. Use `uuid_v4` or the `sample` step",
         &["random_bool", "random_bytes", "random_float", "random_int"],
     ),
     (
@@ -31,15 +31,15 @@ const UNAVAILABLE: &[(&str, &[&str])] = &[
     ),
     ("programs cannot read files", &["parse_etld"]),
     (
-        "programs cannot read files; use the `protobuf` format",
+        "programs cannot read files. Use the `protobuf` format",
         &["encode_proto", "parse_proto"],
     ),
     (
-        "programs cannot read files; use the `validate` step",
+        "programs cannot read files. Use the `validate` step",
         &["validate_json_schema"],
     ),
     (
-        "programs have no access to the network or external data; use the `lookup` step",
+        "programs have no access to the network or external data. Use the `lookup` step",
         &[
             "dns_lookup",
             "find_enrichment_table_records",

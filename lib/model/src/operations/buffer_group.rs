@@ -97,7 +97,7 @@ impl fmt::Display for BufferGroupStatus {
             return write!(f, ": its replica on `{node}` cannot write ({error})");
         }
         match (&down[..], self.state) {
-            (_, BufferGroupState::Conflict) => f.write_str("; see `hermod cluster status`"),
+            (_, BufferGroupState::Conflict) => f.write_str(". See `hermod cluster status`"),
             ([], BufferGroupState::UnderReplicated) => f.write_str(": a replica is catching up"),
             ([], BufferGroupState::NoQuorum) => f.write_str(": none of its replicas responds"),
             ([], _) => Ok(()),

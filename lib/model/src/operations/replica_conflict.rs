@@ -30,12 +30,12 @@ impl fmt::Display for ReplicaConflict {
         match self.group {
             Some(group) => write!(
                 f,
-                "node `{node}` holds acknowledged writes that buffer group {group} has lost; run \
+                "node `{node}` holds acknowledged writes that buffer group {group} has lost. Run \
                  `hermod cluster resolve {group} --deliver` (or `--discard`) there"
             ),
             None => write!(
                 f,
-                "node `{node}` has a copy of changes that the metadata store has lost; check recent \
+                "node `{node}` has a copy of changes that the metadata store has lost. Check recent \
                  changes to workflows, users and tokens, then run \
                  `hermod cluster resolve metadata --discard` there"
             ),

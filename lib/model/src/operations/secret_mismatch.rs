@@ -31,7 +31,7 @@ impl SecretMismatch {
             .map(|mismatch| mismatch.node.as_deref().unwrap_or(&mismatch.address))
             .collect();
         Some(format!(
-            "this node's cluster secret differs from that of `{}`; correct `cluster_secret_file` \
+            "this node's cluster secret differs from that of `{}`. Correct `cluster_secret_file` \
              on the node that has the wrong one, and restart that node",
             nodes.join("` and `")
         ))

@@ -306,7 +306,7 @@ impl ApplyObject<'_> {
         result.map_err(|failure| match failure.code {
             ErrorCode::Conflict if is_edit => failure,
             ErrorCode::Stale | ErrorCode::Conflict => failure
-                .with_hint("the object was changed concurrently; review the difference with `--dry-run` and apply again"),
+                .with_hint("the object was changed concurrently. Review the difference with `--dry-run` and apply again"),
             _ => failure,
         })
     }

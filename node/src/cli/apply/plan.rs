@@ -270,7 +270,7 @@ impl<'a> RepeatedPart<'a> {
         }
 
         let message = format!(
-            "{kind} `{id}` belongs to workflow `{}`; give this one another ID, or share that one by \
+            "{kind} `{id}` belongs to workflow `{}`. Give this one another ID, or share that one by \
              writing `{{ref: {id}}}` in its place",
             self.workflows[0]
         );

@@ -23,7 +23,7 @@ pub(super) fn print(
 
     for name in omitted_secrets(object, stored) {
         output::error_line(format!(
-            "{subject} keeps its stored `{name}`; to remove that, set it to `null`"
+            "{subject} keeps its stored `{name}`. To remove that, set it to `null`"
         ));
     }
 

@@ -39,7 +39,7 @@ pub(super) fn ensure_complete(
     Err(CommandError::new(ErrorCode::Control, message)
         .with_details(details.collect())
         .with_hint(
-            "use a node that has these replicas, as listed by `hermod cluster status`; if no node \
+            "use a node that has these replicas, as listed by `hermod cluster status`. If no node \
              has them all, back up several with `--partial`, and restore with `--replicas-from`",
         ))
 }

@@ -133,7 +133,7 @@ fn describe_replica(replica: &BufferReplicaStatus) -> String {
 fn print_warnings(status: &ClusterStatus, stalled: &BTreeMap<String, String>) {
     for [one, other] in &status.cut_links {
         output::line(format!(
-            "warning: `{one}` and `{other}` cannot reach each other directly; check the network between them"
+            "warning: `{one}` and `{other}` cannot reach each other directly. Check the network between them"
         ));
     }
 

@@ -56,7 +56,7 @@ pub(super) fn run(data_dir: &Path, arguments: &ResolveArgs) -> Result<ProcessExi
     }
     for path in &resolution.kept {
         output::line(format!(
-            "a copy remains in {path}; delete it when you no longer need it"
+            "a copy remains in {path}. Delete it when you no longer need it"
         ));
     }
     output::line("the conflict is resolved");

@@ -25,7 +25,7 @@ pub(super) fn finish(
     match &outcome.schema {
         SchemaOutcome::Interrupted(signal) => {
             note(
-                "stopped before the schema was complete; to resume, run the command again without `--replace`",
+                "stopped before the schema was complete. To resume, run the command again without `--replace`",
             );
             return Ok(ProcessExit::Forced(signal.number()));
         }

@@ -38,7 +38,7 @@ impl CopyObserver for TerminalObserver {
                 ));
             }
             CopyEvent::TableSkipped { reason: text } => {
-                note(format!("{text}; to copy it, name it in `--tables`"));
+                note(format!("{text}. To copy it, name it in `--tables`"));
             }
             CopyEvent::QueriesNeedFinal => {
                 note("query the copies with `FINAL`, which hides replaced and deleted rows");
@@ -46,7 +46,7 @@ impl CopyObserver for TerminalObserver {
             CopyEvent::FormulasGuarded => {
                 note(
                     "text that a spreadsheet would run as a formula, such as `=a` or `@a`, gets a leading \
-             `'`; to keep it unchanged, add `--to-option guard_formulas=false`",
+             `'`. To keep it unchanged, add `--to-option guard_formulas=false`",
                 );
             }
             CopyEvent::Starting { from, to } => note(format!("copying {from} to {to}")),
@@ -63,7 +63,7 @@ impl CopyObserver for TerminalObserver {
                 note("the existing rows are copied; following changes until Ctrl-C cuts over");
             }
             CopyEvent::CuttingOver => {
-                note("cutting over: catching up with the source; press Ctrl-C again to stop now");
+                note("cutting over: catching up with the source. Press Ctrl-C again to stop now");
             }
             CopyEvent::WaitingFor(activity) => note(format!("waiting for {activity}")),
             CopyEvent::CaughtUp => note("the target has caught up with the source"),
@@ -75,12 +75,12 @@ impl CopyObserver for TerminalObserver {
             CopyEvent::Stopped {
                 was_replacing: false,
             } => {
-                note("stopped; to resume, run the command again");
+                note("stopped. To resume, run the command again");
             }
             CopyEvent::Stopped {
                 was_replacing: true,
             } => {
-                note("stopped; to resume, run the command again without `--replace`");
+                note("stopped. To resume, run the command again without `--replace`");
             }
             CopyEvent::Uploading(folder) => note(format!("uploading to {folder}")),
             CopyEvent::NotReplaced(target) => {

@@ -346,7 +346,7 @@ fn ambiguous_workflow(candidates: &[String], operation: &DlqOperation) -> Comman
     let (ids, command) = (candidates.join("`, `"), operation.command());
     let first = candidates.first().map_or("ID", String::as_str);
     let message = format!(
-        "multiple workflows have dead letters: `{ids}`; specify one, for example `{command} --workflow {first}`"
+        "multiple workflows have dead letters: `{ids}`. Specify one, for example `{command} --workflow {first}`"
     );
     CommandError::new(ErrorCode::NoSuchWorkflow, message)
 }

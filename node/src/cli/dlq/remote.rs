@@ -370,7 +370,7 @@ fn ambiguous_workflow(workflows: &[String]) -> CommandError {
     let message = match workflows {
         [] => "the server has no workflows".to_owned(),
         candidates => format!(
-            "multiple workflows match: `{}`; specify one with `--workflow`",
+            "multiple workflows match: `{}`. Specify one with `--workflow`",
             candidates.join("`, `")
         ),
     };

@@ -67,7 +67,7 @@ fn failure(directory: &Path, error: &LogRepairError) -> CommandError {
         LogRepairError::Exists { .. } => CommandError::new(ErrorCode::DirectoryUnusable, error)
             .with_hint("specify a directory that does not exist yet; nothing was changed"),
         _ => CommandError::new(ErrorCode::Log, error).with_hint(
-            "the original log is unchanged; delete the incomplete copy and try another disk",
+            "the original log is unchanged. Delete the incomplete copy and try another disk",
         ),
     }
 }

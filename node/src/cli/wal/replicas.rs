@@ -32,7 +32,7 @@ pub(super) fn logs(data_dir: &Path) -> Vec<PathBuf> {
 /// Names the logs that a command does not cover.
 pub(super) fn print_excluded(logs: &[PathBuf]) {
     if !logs.is_empty() {
-        output::error_line("not included: the cluster buffer; select one of its logs with");
+        output::error_line("not included: the cluster buffer. Select one of its logs with");
     }
     for log in logs {
         output::error_line(format!("  --dir {}", shell::quote(log)));

@@ -86,7 +86,7 @@ fn failure(store: &Path, error: RaftRepairError) -> CommandError {
             CommandError::new(ErrorCode::Store, error).with_hint(hint)
         }
         error => CommandError::new(ErrorCode::Store, format!("{:#}", anyhow::Error::new(error)))
-            .with_hint("nothing was changed; restore the data directory from a backup"),
+            .with_hint("nothing was changed. Restore the data directory from a backup"),
     }
 }
 

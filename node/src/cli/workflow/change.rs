@@ -138,7 +138,7 @@ impl WorkflowUpdateArgs {
         let pointer = workflow_pointer(&document);
         if !pointer.is_empty() && has_connections(&document) {
             let message =
-                "the file is a bundle; use `hermod apply -f` to also save its sources and sinks";
+                "the file is a bundle. Use `hermod apply -f` to also save its sources and sinks";
             return Err(document::invalid_at(&document, "", message));
         }
         let (workflow, id) = (

@@ -67,11 +67,11 @@ pub(in crate::cli) fn refusal(workflow: &str, plan: &EditPlan) -> Option<Command
     ) {
         (None, _) => "nothing was changed".to_owned(),
         (Some(removed), None) => format!(
-            "nothing was changed; to discard them, add `--discard-backlog {}`",
+            "nothing was changed. To discard them, add `--discard-backlog {}`",
             removed.id
         ),
         (Some(removed), Some(added)) => format!(
-            "nothing was changed; add `--rename-sink {0}={added}` to keep them, or `--discard-backlog {0}`",
+            "nothing was changed. Add `--rename-sink {0}={added}` to keep them, or `--discard-backlog {0}`",
             removed.id
         ),
     };

@@ -61,7 +61,7 @@ impl AcceptGapArgs {
         client.post(&["workflows", id, "accept-gap"])?;
         client_args.print(&json!({"id": id, "requested": true}), |_| {
             output::line(format!(
-                "the workflow goes on within seconds; see `hermod workflow status {id}`"
+                "the workflow goes on within seconds. See `hermod workflow status {id}`"
             ));
         });
         Ok(())
@@ -149,7 +149,7 @@ impl UnblockArgs {
         };
         self.remedy.confirm(
             client_args,
-            &format!("{subject} to the dead-letter queue; see `hermod dlq list {id}`"),
+            &format!("{subject} to the dead-letter queue. See `hermod dlq list {id}`"),
         );
         Ok(())
     }

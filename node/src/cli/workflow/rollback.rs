@@ -261,10 +261,10 @@ fn print_report(RolledBackWorkflow { workflow, rollback }: &RolledBackWorkflow) 
     for item in &report.not_restored {
         let remedy = match item.reason {
             NotRestoredReason::Shared => {
-                "; roll back again with `--shared` to restore it for all".to_owned()
+                ". Roll back again with `--shared` to restore it for all".to_owned()
             }
             NotRestoredReason::SecretChanged => {
-                format!("; to replace it, add `--secret-file {}=FILE`", item.name)
+                format!(". To replace it, add `--secret-file {}=FILE`", item.name)
             }
             _ => String::new(),
         };

@@ -130,7 +130,7 @@ impl WorkflowSnapshotArgs {
                 format!("`{}`", self.tables.join("`, `"))
             };
             output::line(format!(
-                "started a snapshot of {tables}; follow it with `hermod workflow tables {id}`"
+                "started a snapshot of {tables}. Follow it with `hermod workflow tables {id}`"
             ));
         });
         Ok(())
@@ -168,7 +168,7 @@ pub(super) fn print(id: &str, page: &TablePage) {
     output::table(HEADERS, rows);
     if *total > tables.len() {
         output::line(format!(
-            "{} of {total} tables; run `hermod workflow tables {id}` to see all",
+            "{} of {total} tables. Run `hermod workflow tables {id}` to see all",
             tables.len()
         ));
     }

@@ -101,6 +101,6 @@ fn failure(id: &str, problem: &str, progress: &WaitProgress) -> CommandError {
     CommandError::new(ErrorCode::Conflict, format!("workflow `{id}` {problem}"))
         .with_details(details.collect())
         .with_hint(format!(
-            "do not cut over; see `hermod workflow status {id}`, then wait again"
+            "do not cut over. See `hermod workflow status {id}`, then wait again"
         ))
 }

@@ -83,7 +83,7 @@ fn file_runs_with_its_connection_and_reports_a_misspelled_one() {
     let output = run(directory.path(), &["validate", "load.json"]);
     let printed = text(&output.stdout) + &text(&output.stderr);
     assert!(
-        printed.contains("/sink/connection: there is no connection `shops`; did you mean `shop`?"),
+        printed.contains("/sink/connection: there is no connection `shops`. Did you mean `shop`?"),
         "{printed}"
     );
 }

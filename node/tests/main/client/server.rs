@@ -159,7 +159,7 @@ fn reports_unknown_outcome_of_lost_response_and_unknown_error_codes() {
     });
     let stderr = stub.expect_failure(directory.path(), &["workflow", "list"]);
     assert!(
-        stderr.contains("HMD-9999: the moon is full; retry in 7 s"),
+        stderr.contains("HMD-9999: the moon is full. Retry in 7 s"),
         "{stderr}"
     );
 }

@@ -175,7 +175,7 @@ fn workflow_waits_for_node_that_holds_its_operator_state() {
         let reason = status["reason"].as_str()?.to_owned();
         (status["state"] == "waiting" && reason.contains("operator state")).then_some(reason)
     });
-    assert!(reason.contains("restart that worker"), "{reason}");
+    assert!(reason.contains("Restart that worker"), "{reason}");
     scenario.cluster.nodes[owner] = Some(scenario.cluster.start_node(owner));
     assert_eq!(scenario.cluster.wait_for_owner(), owner, "{}", NAMES[owner]);
     scenario.send_numbers(21..41);

@@ -88,7 +88,7 @@ fn misspelled_key_is_rejected_in_every_step_type_and_section() {
             object.insert(format!("{key}x"), object[&key].clone());
             let file = format!("w{}.json", files.len());
             write(directory.path(), &file, &bundle);
-            let error = format!("{pointer}/{key}x: unknown key `{key}x`; did you mean `{key}`?");
+            let error = format!("{pointer}/{key}x: unknown key `{key}x`. Did you mean `{key}`?");
             expected.push((format!("{file}:"), error));
             files.push(file);
         }
@@ -123,7 +123,7 @@ fn misspelled_required_key_is_reported_as_both_unknown_and_missing() {
     assert_eq!(output.status.code(), Some(2), "{printed}");
     assert!(printed.contains("`field` is missing"), "{printed}");
     assert!(
-        printed.contains("unknown key `feild`; did you mean `field`?"),
+        printed.contains("unknown key `feild`. Did you mean `field`?"),
         "{printed}"
     );
 }
@@ -183,7 +183,7 @@ fn stored_workflow_with_unknown_key_runs_with_warning_but_cannot_be_saved() {
         wait_for("the message is delivered", written),
         r#"{"email":"***"}"#
     );
-    let warning = "unknown key `nmaes`; did you mean `names`?";
+    let warning = "unknown key `nmaes`. Did you mean `names`?";
     wait_for("a status warning", || {
         text(&get("/status").body).contains(warning).then_some(())
     });

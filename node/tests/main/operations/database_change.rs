@@ -130,7 +130,7 @@ fn i10_password_is_redacted_and_sent_only_to_its_saved_address() {
     let other_address = format!("postgres://hermod:***@127.0.0.1:{}/hermod", free_port());
     let rejected = save(&platform, "postgres", &other_address);
     assert!(
-        text(&rejected.body).contains("enter the password again"),
+        text(&rejected.body).contains("Enter the password again"),
         "{rejected:?}"
     );
     let unreachable = save(

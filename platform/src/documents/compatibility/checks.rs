@@ -108,10 +108,10 @@ impl OutdatedMember {
         let name = &self.name;
         match &self.version {
             Some(version) => format!(
-                "member `{name}` (version {version}) does not support {feature}; upgrade it first"
+                "member `{name}` (version {version}) does not support {feature}. Upgrade it first"
             ),
             None => format!(
-                "member `{name}` has not reported whether it supports {feature}; start it, \
+                "member `{name}` has not reported whether it supports {feature}. Start it, \
                  upgrade it, or remove it from the cluster"
             ),
         }

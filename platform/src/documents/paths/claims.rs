@@ -130,7 +130,7 @@ impl ProposedChange {
                 format!("{pointer}/config/{config_key}")
             }),
             message: format!(
-                "the {endpoint} belongs to workflow `{owner}`; choose another {config_key}, or change or delete that workflow first"
+                "the {endpoint} belongs to workflow `{owner}`. Choose another {config_key}, or change or delete that workflow first"
             ),
             warning: false,
         }

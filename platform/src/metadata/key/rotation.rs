@@ -249,7 +249,7 @@ impl RotationFollower {
     async fn obtain(&self, fingerprint: &str) -> Result<StoreKey, CommandError> {
         if self.is_configured {
             return Err(store_failure(
-                "its key is set with `store_key`, which it cannot change; save the key as \
+                "its key is set with `store_key`, which it cannot change. Save the key as \
                  `store.key` in its data directory, and restart it without that setting",
             ));
         }
@@ -347,7 +347,7 @@ async fn wait_for_members(
             let report: MemberReport = report.unwrap_or_default();
             if !is_done(&report) {
                 let reason = report.error.as_deref();
-                let reason = reason.unwrap_or("it does not respond; start or remove it");
+                let reason = reason.unwrap_or("it does not respond. Start or remove it");
                 problems.push(format!("member `{}` lacks the key: {reason}", member.name));
             }
         }

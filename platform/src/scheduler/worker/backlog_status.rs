@@ -59,7 +59,7 @@ impl HandoverWait {
             (Some(_), None) if is_unhindered(sink) => return,
             (Some(_), None) => String::new(),
             (None, _) => {
-                ", which needs both that node and the sink to be up; if the node will not \
+                ", which needs both that node and the sink to be up. If the node will not \
                           return, declare its backlog lost"
                     .to_owned()
             }

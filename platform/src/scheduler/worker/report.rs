@@ -337,7 +337,7 @@ impl WorkerReporter {
         let diverged = source.and_then(|source| source.more.tables.as_ref()?.describe_divergence());
         if let Some(diverged) = diverged {
             let id = workflow.id();
-            let warning = format!("{diverged}; run `hermod workflow tables {id}` to see why");
+            let warning = format!("{diverged}. Run `hermod workflow tables {id}` to see why");
             add_warning(&mut status, &warning);
             // A client that shows the tables itself leaves this part out.
             let source = status.source.as_mut();

@@ -500,7 +500,7 @@ impl WorkflowStarter {
                 "the workflow has unknown keys, which are ignored; correct or remove them"
             );
             format!(
-                "The workflow has unknown keys, which are ignored; correct or remove them. {keys}"
+                "The workflow has unknown keys, which are ignored. Correct or remove them. {keys}"
             )
         });
         self.reporter.set_warning(id, warning);

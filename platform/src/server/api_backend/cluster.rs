@@ -181,7 +181,7 @@ impl ApiBackend {
     fn raft(&self) -> Result<&Arc<RaftStore>, PlatformError> {
         self.context.metadata.raft.as_ref().ok_or_else(|| {
             let message =
-                "nodes that share a database have no cluster membership to manage; start or stop them instead";
+                "nodes that share a database have no cluster membership to manage. Start or stop them instead";
             conflict(message)
         })
     }

@@ -174,7 +174,7 @@ impl ApiBackend {
         request: LocalDeadLetterRequest,
     ) -> Result<DeadLetterActionResult, PlatformError> {
         if selection.seqs.is_some() && selection.node.is_none() {
-            let message = "dead-letter sequence numbers are per node; specify the node";
+            let message = "dead-letter sequence numbers are per node. Specify the node";
             return Err(invalid(message));
         }
         let (responses, nodes) = self

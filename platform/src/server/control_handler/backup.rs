@@ -158,7 +158,7 @@ impl PlatformControlHandler {
             return Err(expired());
         };
         let snapshot = pinned.snapshot_raft_log().await.map_err(|error| {
-            let message = format!("cannot back up the cluster buffer: {error}; try again");
+            let message = format!("cannot back up the cluster buffer: {error}. Try again");
             CommandError::new(ErrorCode::Control, message)
         })?;
         let files = list_files(&snapshot);

@@ -27,19 +27,19 @@ impl PlatformControlHandler {
             Err(CommandError::new(ErrorCode::Store, message))
         };
         let Some(raft) = &context.metadata.raft else {
-            return reject("the store is in a database; stop all nodes that use it first");
+            return reject("the store is in a database. Stop all nodes that use it first");
         };
         let Some(key) = context.key.get() else {
             return reject("it has not joined a quorum yet");
         };
         if !context.compatibility.all_support(CLUSTER_BUFFER) {
-            return reject("a member runs an older version; upgrade it first");
+            return reject("a member runs an older version. Upgrade it first");
         }
         let now_ms = context.store().now_ms();
         for (_, worker) in context.registry().workers().await.map_err(store_failure)? {
             if worker_record::is_remote(&worker) && worker.is_alive(now_ms) {
                 return reject(&format!(
-                    "remote worker `{}` receives the key only when it starts; stop it first",
+                    "remote worker `{}` receives the key only when it starts. Stop it first",
                     worker.id
                 ));
             }

@@ -50,7 +50,7 @@ pub(super) async fn run(
     let plan = build_plan(context, bundle);
     current.node = Some(context.name.clone());
     if plan.is_none() {
-        let message = "the workflow is not valid; validate it to see why";
+        let message = "the workflow is not valid. Validate it to see why";
         current.end(VerificationState::Failed, Some(message.to_owned()));
     }
     let mut version = registry

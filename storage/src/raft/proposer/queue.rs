@@ -119,7 +119,7 @@ impl ProposalQueue {
         memory::check_submission(&operations)?;
         if operations.len() > OPERATIONS_MAX {
             let message = format!(
-                "{} operations exceed the limit of {OPERATIONS_MAX}; split them",
+                "{} operations exceed the limit of {OPERATIONS_MAX}. Split them",
                 operations.len()
             );
             return Err(StoreError::new(StoreErrorKind::Invalid, message));

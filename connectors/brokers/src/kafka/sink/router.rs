@@ -54,7 +54,7 @@ pub(super) fn invalid_name_reason(name: &str) -> Option<String> {
         name.len() <= 249 && name.chars().all(is_legal) && !matches!(name, "" | "." | "..");
     (!is_valid).then(|| {
         format!(
-            "`{name}` is not a valid topic name; use up to 249 letters, digits, `.`, `_` and `-`"
+            "`{name}` is not a valid topic name. Use up to 249 letters, digits, `.`, `_` and `-`"
         )
     })
 }
@@ -154,7 +154,7 @@ impl KafkaTopicRouter {
             if find(&self.kafka, name).await?.is_none() {
                 if !self.creates_topics {
                     return Ok(Err(format!(
-                        "the topic `{name}` does not exist; create it, or set `create_topics`"
+                        "the topic `{name}` does not exist. Create it, or set `create_topics`"
                     )));
                 }
                 let topic = NewTopic::new(name, -1, -1).map_err(|error| connector_error(&error))?;

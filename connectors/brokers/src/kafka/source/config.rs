@@ -151,7 +151,7 @@ impl ConnectorConfig for KafkaSourceConfig {
         if self.group_id.as_deref() == Some("") {
             problems.add(
                 "/group_id",
-                "must not be empty; omit it to use a dedicated group",
+                "must not be empty. Omit it to use a dedicated group",
             );
         }
     }

@@ -103,7 +103,7 @@ impl ConnectorConfig for MqttSourceConfig {
         self.access.check(problems);
         for (index, topic) in self.topics.iter().enumerate() {
             if !is_filter(topic) {
-                let message = "is not a valid topic filter; use a form such as `a/b`, `a/+/b`, `a/#` or \
+                let message = "is not a valid topic filter. Use a form such as `a/b`, `a/+/b`, `a/#` or \
                      `$share/GROUP/a/#`";
                 problems.add(format!("/topics/{index}"), message);
             }

@@ -106,7 +106,7 @@ impl<'a> NatsDuplicate<'a> {
         if original.subject == self.subject && has_other_payload {
             // I3: the source gave one ID to different messages.
             let reason = format!(
-                "stream `{}` already has another message with the ID `{}` and discards duplicates; give each \
+                "stream `{}` already has another message with the ID `{}` and discards duplicates. Give each \
                  message its own ID, or replay this one after the stream's duplicate window",
                 self.stream, self.id
             );
@@ -120,7 +120,7 @@ impl<'a> NatsDuplicate<'a> {
         RecordOutcome::Rejected {
             reason: format!(
                 "stream `{}` already has a message with this ID on subject `{}` and discards \
-                 duplicates; include the subject in `message_id`: `{{subject}}:{{id}}`",
+                 duplicates. Include the subject in `message_id`: `{{subject}}:{{id}}`",
                 self.stream, original.subject
             ),
         }

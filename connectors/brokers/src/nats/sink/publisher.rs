@@ -388,7 +388,7 @@ fn rejection_outcome(error: &PublishError) -> Option<RecordOutcome> {
 
 fn no_stream_reason(subject: &str) -> String {
     format!(
-        "no stream is bound to subject `{subject}`; to fix it, run: nats stream add --subjects \
+        "no stream is bound to subject `{subject}`. To fix it, run: nats stream add --subjects \
          \"{subject}\""
     )
 }

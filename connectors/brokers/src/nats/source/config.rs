@@ -103,7 +103,7 @@ impl ConnectorConfig for NatsConfig {
             }
         }
         if self.subject.as_deref().is_some_and(|text| !is_filter(text)) {
-            let message = "is not a valid subject filter; use a form such as `orders.new`, `orders.*` or `orders.>`";
+            let message = "is not a valid subject filter. Use a form such as `orders.new`, `orders.*` or `orders.>`";
             problems.add("/subject", message);
         }
     }

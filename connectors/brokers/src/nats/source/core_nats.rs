@@ -54,7 +54,7 @@ impl ConnectorConfig for NatsCoreConfig {
     fn check(&self, problems: &mut ConfigProblems) {
         self.access.check(problems);
         if !is_filter(&self.subject) {
-            let message = "is not a valid subject filter; use a form such as `prices.eur`, `prices.*` or `prices.>`";
+            let message = "is not a valid subject filter. Use a form such as `prices.eur`, `prices.*` or `prices.>`";
             problems.add("/subject", message);
         }
         let queue = self.queue.as_deref();

@@ -137,12 +137,11 @@ impl JetStreamReader {
             return self.batch(Vec::new());
         }
         while self.lookahead.is_none() {
-            match tokio::time::timeout(IDLE_CHECK_INTERVAL, self.receive()).await {
-                Ok(next) => self.lookahead = next?.or_else(|| self.try_receive()),
-                Err(_) => {
-                    self.on_loss = self.config.on_loss;
-                    self.emit_position = self.advance_if_idle().await?;
-                }
+            if let Ok(next) = tokio::time::timeout(IDLE_CHECK_INTERVAL, self.receive()).await {
+                self.lookahead = next?.or_else(|| self.try_receive());
+            } else {
+                self.on_loss = self.config.on_loss;
+                self.emit_position = self.advance_if_idle().await?;
             }
             if self.lookahead.is_none() && std::mem::take(&mut self.emit_position) {
                 return self.batch(Vec::new());

@@ -121,7 +121,7 @@ impl ConnectorConfig for RedisSourceConfig {
             problems.add("/stream", "a stream name is longer than 255 bytes");
         }
         if self.group.as_deref() == Some("") {
-            problems.add("/group", "is empty; remove it to read without a group");
+            problems.add("/group", "is empty. Remove it to read without a group");
         }
         if self.consumer.is_some() && self.group.is_none() {
             problems.add("/consumer", "requires `group`");

@@ -38,7 +38,7 @@ const BUFFER_BYTES: usize = 128 << 10;
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Hint for a failed handshake, as with a server that does not use TLS.
-const TLS_UNSUPPORTED_HINT: &str = "; if the server does not use TLS on that port, remove `tls`";
+const TLS_UNSUPPORTED_HINT: &str = ". If the server does not use TLS on that port, remove `tls`";
 
 trait Transport: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Transport for T {}
@@ -155,7 +155,7 @@ impl Dialer {
         let stream = stream.await.map_err(|_| timed_out(""))?.map_err(|error| {
             let hint = match error.kind() {
                 io::ErrorKind::ConnectionRefused => {
-                    "; check that the server is running and that the host and port are correct"
+                    ". Check that the server is running and that the host and port are correct"
                 }
                 _ => "",
             };

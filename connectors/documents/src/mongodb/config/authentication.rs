@@ -33,7 +33,7 @@ impl MongodbAuthMechanism {
             "PLAIN" => Self::Plain,
             _ => {
                 return Err(format!(
-                    "`authMechanism={name}` is not supported; use SCRAM-SHA-256, SCRAM-SHA-1, \
+                    "`authMechanism={name}` is not supported. Use SCRAM-SHA-256, SCRAM-SHA-1, \
                      MONGODB-X509 or PLAIN"
                 ));
             }

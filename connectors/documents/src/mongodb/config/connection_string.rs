@@ -44,7 +44,7 @@ impl MongodbHost {
     /// Parses `host`, `host:port` or `[::1]:port`.
     pub(crate) fn parse(text: &str, default_port: Option<u16>) -> Result<Self, String> {
         // I10: the value may contain a password, so the error does not quote it.
-        let invalid = || "invalid host; use `host` or `host:27017`".to_owned();
+        let invalid = || "invalid host. Use `host` or `host:27017`".to_owned();
         let (name, explicit_port) =
             match text.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
                 Some((name, "")) => (name, None),
@@ -111,7 +111,7 @@ impl MongodbConnectionString {
             Some(("mongodb", rest)) => (false, rest),
             Some(("mongodb+srv", rest)) => (true, rest),
             _ => {
-                return Err("is not a valid connection string; use \
+                return Err("is not a valid connection string. Use \
                      `mongodb://user:password@host:27017/database`, with `%40` for an `@` in the \
                      password"
                     .to_owned());
@@ -159,7 +159,7 @@ impl MongodbConnectionString {
                 if is_true =>
             {
                 return Err(format!(
-                    "`{name}` is not supported because it allows eavesdropping; set \
+                    "`{name}` is not supported because it allows eavesdropping. Set \
                      `tls.ca_file` to the certificate's CA instead"
                 ));
             }
@@ -322,7 +322,7 @@ mod tests {
     #[test]
     fn rejects_invalid_connection_string_without_leaking_password() {
         for (text, expected) in [
-            ("http://swordfish@db", "use `mongodb://"),
+            ("http://swordfish@db", "Use `mongodb://"),
             ("mongodb://u:swordfish@", "has no valid host"),
             ("mongodb://u:swordfish@db:port", "has no valid host"),
             ("mongodb+srv://u:swordfish@c.example.com:27017/", "no port"),

@@ -279,7 +279,7 @@ impl MongodbBulkWrite<'_, '_> {
         }
         let hint = match server_error.code {
             // DocumentValidationFailure, ShardKeyNotFound.
-            121 => "; see the collection's `validator` for its requirements",
+            121 => ". See the collection's `validator` for its requirements",
             61 => {
                 "; the collection is sharded by a field other than `_id`, which this sink does not support"
             }

@@ -116,7 +116,7 @@ impl MongodbDocumentMapper {
         let deletes_document = is_delete_message && !self.is_insert_only();
         if is_delete_message && !deletes_document && self.format == OutputFormat::Payload {
             return Err(
-                "a delete has no document to insert; use `format: json` to record deletes as documents"
+                "a delete has no document to insert. Use `format: json` to record deletes as documents"
                     .to_owned(),
             );
         }
@@ -196,7 +196,7 @@ impl MongodbDocumentMapper {
         let value = payload.value_mut().map_err(|error| error.to_string())?;
         let Value::Object(fields) = std::mem::take(value) else {
             return Err(
-                "the payload is not a JSON object, so it cannot be a document; set `document: text`"
+                "the payload is not a JSON object, so it cannot be a document. Set `document: text`"
                     .to_owned(),
             );
         };
@@ -205,7 +205,7 @@ impl MongodbDocumentMapper {
         if let Some(name) = fields.keys().find(|name| name.starts_with('$')) {
             return Err(format!(
                 "the field `{name}` starts with `$`, which is not allowed in a replacement \
-                 document; rename it, or set `format: json`"
+                 document. Rename it, or set `format: json`"
             ));
         }
         Ok(fields)
@@ -275,7 +275,7 @@ impl MongodbDocumentMapper {
             if payload_id.is_some() {
                 return Err(
                     "the payload has its own `_id`, but Hermod generates the IDs with \
-                     `operation: insert`; set `format: json`"
+                     `operation: insert`. Set `format: json`"
                         .to_owned(),
                 );
             }
@@ -292,7 +292,7 @@ impl MongodbDocumentMapper {
                 Some(value) => value.to_string().into(),
                 None if message.payload.is_absent() => {
                     return Err(
-                        "the message has no payload; set `id: \"{key}\"` to delete the document with its key"
+                        "the message has no payload. Set `id: \"{key}\"` to delete the document with its key"
                             .to_owned(),
                     );
                 }
@@ -305,7 +305,7 @@ impl MongodbDocumentMapper {
                     message.id.clone()
                 }
                 None => {
-                    return Err("the row has no key to identify its document; set `id`".to_owned());
+                    return Err("the row has no key to identify its document. Set `id`".to_owned());
                 }
             }
         };

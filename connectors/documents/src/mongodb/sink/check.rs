@@ -60,7 +60,7 @@ pub(crate) async fn run(
             .is_some_and(|origins| origins.is_empty())
     {
         let text = format!(
-            "`{name}` has documents that were not copied from a table; if the source snapshots a \
+            "`{name}` has documents that were not copied from a table. If the source snapshots a \
              table again, they are deleted"
         );
         findings.push(

@@ -165,7 +165,7 @@ impl ConnectorConfig for MongodbSinkConfig {
                 problems.add("/id", message);
             }
             Ok(Some(id)) if id.fixed().is_some() => {
-                let message = "is the same for every message; include `{key}` or `{payload.NAME}`";
+                let message = "is the same for every message. Include `{key}` or `{payload.NAME}`";
                 problems.add("/id", message);
             }
             Ok(Some(id)) if self.operation == MongodbOperation::Insert && !id.has_id() => {
@@ -177,7 +177,7 @@ impl ConnectorConfig for MongodbSinkConfig {
                 if !matches!(self.id_type, MongodbIdType::Auto | MongodbIdType::Text) {
                     problems.add(
                         "/id_type",
-                        "generated IDs are strings with `operation: insert`; set `id` to use another type",
+                        "generated IDs are strings with `operation: insert`. Set `id` to use another type",
                     );
                 }
             }

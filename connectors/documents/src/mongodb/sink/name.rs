@@ -14,13 +14,13 @@ pub(crate) fn parse(text: &str) -> Result<MessageTextTemplate, String> {
     if template.has_id() {
         return Err(
             "must not contain `{id}`, because one collection per message would overload the \
-             server; use `{id}` in `id`"
+             server. Use `{id}` in `id`"
                 .to_owned(),
         );
     }
     if !is_valid_name(&template.with_placeholders_as("x")) {
         return Err(format!(
-            "`{text}` is not a valid collection name; use a name such as `orders` or `{{table}}`"
+            "`{text}` is not a valid collection name. Use a name such as `orders` or `{{table}}`"
         ));
     }
     Ok(template)

@@ -115,7 +115,7 @@ async fn oplog_window(client: &MongodbClient) -> Option<PreflightFinding> {
     let (first, last) = (oplog_time(1).await?, oplog_time(-1).await?);
     let hours = last.saturating_sub(first) / SECONDS_PER_HOUR;
     let text = format!(
-        "the oplog covers the last {hours} hours; if the workflow is stopped for longer, it \
+        "the oplog covers the last {hours} hours. If the workflow is stopped for longer, it \
          needs a new snapshot"
     );
     let severity = if hours < 24 {

@@ -23,7 +23,7 @@ const INTERNAL: [&str; 7] = [
 ];
 
 pub(crate) const TIME_SERIES_REASON: &str =
-    "the source cannot read time series collections; add it to `exclude_collections`";
+    "the source cannot read time series collections. Add it to `exclude_collections`";
 
 /// The settings that determine what is captured. They are stored in the position, so that a change
 /// to them is noticed.
@@ -74,7 +74,7 @@ fn any_of<'a>(patterns: impl Iterator<Item = &'a str>) -> Result<Regex, Connecto
     };
     let alternatives: Vec<String> = patterns.map(expression).collect();
     Regex::new(&format!(r"(?s)^(?:{})\z", alternatives.join("|"))).map_err(|error| {
-        let message = "the list of collections is too long; use patterns with `*`";
+        let message = "the list of collections is too long. Use patterns with `*`";
         ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_source(error)
     })
 }

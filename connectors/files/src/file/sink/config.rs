@@ -105,7 +105,7 @@ impl FileSinkSettings {
 impl ConnectorConfig for FileSinkSettings {
     fn check(&self, problems: &mut ConfigProblems) {
         if self.filename.ends_with('/') {
-            problems.add("/filename", "names a directory; add a file name");
+            problems.add("/filename", "names a directory. Add a file name");
         } else if self.filename.contains('\0') {
             problems.add("/filename", "must not contain a null byte");
         }

@@ -383,7 +383,7 @@ impl LockedOutputFile {
             _ => return Ok(()),
         };
         let message = format!(
-            "cannot append plain UTF-8 to `{}`, which is a {encoding} file; choose another file",
+            "cannot append plain UTF-8 to `{}`, which is a {encoding} file. Choose another file",
             path.display()
         );
         Err(ConnectorError::new(ErrorKind::Unavailable, message))

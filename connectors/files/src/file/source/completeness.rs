@@ -59,7 +59,7 @@ enum FileDefect {
     #[error("ends in the middle of a record")]
     PartialRecord,
     #[error(
-        "ends in a row with too few fields and no line break; if it is complete, set `uneven_rows` to `keep`"
+        "ends in a row with too few fields and no line break. If it is complete, set `uneven_rows` to `keep`"
     )]
     PartialRow,
     #[error("ends before its JSON array does")]
@@ -73,7 +73,7 @@ enum FileDefect {
     #[error("ends in zero bytes instead of text")]
     Unwritten,
     #[error(
-        "has no rows, and its text may be an error message or a part of a header; if it is the header, set `header_line`"
+        "has no rows, and its text may be an error message or a part of a header. If it is the header, set `header_line`"
     )]
     DoubtfulHeader,
 }

@@ -365,7 +365,7 @@ impl ConnectorConfig for LocalFilesConfig {
         if self.pattern.is_none() && self.local_path.ends_with('/') {
             problems.add(
                 "/local_path",
-                "is a directory; set `pattern` to select the files to read",
+                "is a directory. Set `pattern` to select the files to read",
             );
         }
         if self

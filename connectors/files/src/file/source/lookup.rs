@@ -80,7 +80,7 @@ impl FileLookup {
         if config.pattern.is_some() {
             problems.add(
                 "/source",
-                "reads all files that match a pattern; use a source that names a single file",
+                "reads all files that match a pattern. Use a source that names a single file",
             );
         }
         if config.format == RecordFormat::Raw {

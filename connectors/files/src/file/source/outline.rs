@@ -44,7 +44,7 @@ pub(super) fn check_file_count(
     }
 
     let message = format!(
-        "{count} files match `{}`, but `max_files` is {files_max}; raise it, move files that are \
+        "{count} files match `{}`, but `max_files` is {files_max}. Raise it, move files that are \
          no longer needed, or use a narrower pattern",
         SourceDirectory::new(config).display_path()
     );

@@ -199,7 +199,7 @@ impl BlockingFileReader {
             let message = match self.context.directory.single_name() {
                 Some(name) if self.context.directory.path(name).is_dir() => {
                     format!(
-                        "`{display_path}` is a directory; set `pattern` to select the files to read"
+                        "`{display_path}` is a directory. Set `pattern` to select the files to read"
                     )
                 }
                 Some(_) => format!("`{display_path}` does not exist or is not a regular file"),

@@ -87,7 +87,7 @@ impl ObjectService for AzureBlob {
             problems,
         );
         if self.access_key.is_some() && self.sas_token.is_some() {
-            let message = "conflicts with `access_key`; set only one of them";
+            let message = "conflicts with `access_key`. Set only one of them";
             problems.add("/sas_token", message);
         }
     }

@@ -21,7 +21,7 @@ pub(super) fn check(
 ) {
     for (name, is_set) in keys {
         if uses_instance_credentials && *is_set {
-            let message = "conflicts with `instance_credentials`; set only one of them";
+            let message = "conflicts with `instance_credentials`. Set only one of them";
             problems.add(format!("/{name}"), message);
         }
     }

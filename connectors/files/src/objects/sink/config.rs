@@ -146,7 +146,7 @@ pub(crate) fn check_prefix(prefix: &str, problems: &mut ConfigProblems) {
     match MessageTextTemplate::parse(prefix) {
         Err(message) => problems.add("/key_prefix", message),
         Ok(template) if template.has_id() => {
-            let message = "`{id}` would create one object per message; use `{table}`, `{payload.NAME}` or `{yyyy-MM-dd}`";
+            let message = "`{id}` would create one object per message. Use `{table}`, `{payload.NAME}` or `{yyyy-MM-dd}`";
             problems.add("/key_prefix", message);
         }
         Ok(template) => {

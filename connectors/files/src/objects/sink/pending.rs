@@ -38,7 +38,7 @@ impl ObjectEntry {
         let has_deletes = format == ObjectFormat::Json;
         if !has_deletes && (is_delete || message.payload.is_absent()) {
             return Err(
-                "the message has no payload to write; use `format: json` to include deletes"
+                "the message has no payload to write. Use `format: json` to include deletes"
                     .to_owned(),
             );
         }

@@ -77,7 +77,7 @@ impl TableLog {
         if first != table {
             let warning = format!(
                 "the tables `{first}` and `{table}` share a folder, so queries must tell them apart \
-                 by `_table`; to separate them, start `key_prefix` with `{{schema}}/{{table}}/`, or \
+                 by `_table`. To separate them, start `key_prefix` with `{{schema}}/{{table}}/`, or \
                  with `{{database}}/{{table}}/` for MySQL and MongoDB"
             );
             notices.warn(message, &warning);

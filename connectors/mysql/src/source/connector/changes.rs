@@ -293,7 +293,7 @@ impl Source for MysqlChangeSource {
                 let permit = Arc::clone(&self.repair_permits).try_acquire_owned();
                 let permit = permit.map_err(|_| {
                     let message =
-                        format!("{MAX_QUEUED_REPAIRS} repairs are already queued; retry later");
+                        format!("{MAX_QUEUED_REPAIRS} repairs are already queued. Retry later");
                     ConnectorError::new(ErrorKind::Throttled, message)
                 })?;
                 self.send(BinlogTaskCommand::Repair(RepairRequest {

@@ -85,7 +85,7 @@ impl InFlightCommits {
             let count = session.row(sql).await?.and_then(|row| row.number(1));
             anonymous = count.ok_or_else(|| {
                 MysqlSessionError::Login(
-                    "the server does not report which transactions are being committed, so a snapshot could miss rows; enable \
+                    "the server does not report which transactions are being committed, so a snapshot could miss rows. Enable \
                      `gtid_mode`, or set `snapshot` to `never`"
                         .to_owned(),
                 )

@@ -69,7 +69,7 @@ pub(crate) async fn pending(
     list(session).await?.or(fallback).ok_or_else(|| {
         MysqlSessionError::Login(
             "applications use XA transactions on this server, and a snapshot must wait for \
-             prepared ones to avoid missing rows; grant this user the privilege with \
+             prepared ones to avoid missing rows. Grant this user the privilege with \
              `GRANT XA_RECOVER_ADMIN ON *.* TO <user>`"
                 .to_owned(),
         )

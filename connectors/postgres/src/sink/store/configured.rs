@@ -219,7 +219,7 @@ fn writable_column(table: &SqlTargetTable, name: &str) -> Result<SqlTableColumn,
     let sql = &table.sql;
     let message = match table.column_index(name).map(|index| &table.columns[index]) {
         None => format!(
-            "the table {sql} has no column `{name}`; set `mapping: auto` to write fields to \
+            "the table {sql} has no column `{name}`. Set `mapping: auto` to write fields to \
              columns of the same name, map the existing columns with `columns`, or add the column"
         ),
         Some(similar) if similar.spec.name != name => format!(
@@ -227,7 +227,7 @@ fn writable_column(table: &SqlTargetTable, name: &str) -> Result<SqlTableColumn,
             similar.spec.name
         ),
         Some(column) if column.writability == ColumnWritability::Never => format!(
-            "the column `{name}` of {sql} is a generated column (`GENERATED ALWAYS AS`); remove it \
+            "the column `{name}` of {sql} is a generated column (`GENERATED ALWAYS AS`). Remove it \
              from `columns`"
         ),
         Some(column) => return Ok(column.clone()),

@@ -246,8 +246,8 @@ impl PgStoreConnection {
                 if count < bound.rows_min && table.row_security.is_some() =>
             {
                 Err(SqlTransactionError::rejected(format!(
-                    "the row is missing from table `{}`, or its row security keeps the sink from changing it; \
-                     give the sink's user policies for SELECT, UPDATE and DELETE that cover all of its rows, or BYPASSRLS",
+                    "the row is missing from table `{}`, or its row security keeps the sink from changing it. \
+                     Give the sink's user policies for SELECT, UPDATE and DELETE that cover all of its rows, or BYPASSRLS",
                     table.name
                 )))
             }

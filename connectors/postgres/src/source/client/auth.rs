@@ -151,7 +151,7 @@ impl PgLogin {
                 _ => {
                     return Err(auth_error(
                         "the server requires Kerberos, GSSAPI or SSPI authentication, which \
-                         Hermod does not support; allow `scram-sha-256` or `cert` for this host \
+                         Hermod does not support. Allow `scram-sha-256` or `cert` for this host \
                          in `pg_hba.conf`",
                     ));
                 }

@@ -142,7 +142,7 @@ impl PgCdcEndpoint {
             // Default to the operating system user, as libpq does.
             None => std::env::var("USER").map_err(|_| {
                 let message =
-                    "`user` is not set, and the `USER` environment variable is missing; set `user`";
+                    "`user` is not set, and the `USER` environment variable is missing. Set `user`";
                 ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
             })?,
         };
@@ -178,7 +178,7 @@ async fn check_server(
     if is_pooled && !login.accepts_pooler {
         let message = format!(
             "`{}` is a connection pooler such as PgBouncer, but CDC requires a dedicated \
-             session; connect directly to the server, usually on port 5432",
+             session. Connect directly to the server, usually on port 5432",
             server.display_name()
         );
         return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
@@ -193,7 +193,7 @@ async fn check_server(
     }
     if cell(1) == Some("t") && !accepts_standby {
         let message = format!(
-            "`{}` is a standby; connect to the primary, or list all servers separated by commas \
+            "`{}` is a standby. Connect to the primary, or list all servers separated by commas \
              so that Hermod can find it",
             server.display_name()
         );
@@ -246,8 +246,8 @@ fn startup_error(server: &PgHost, wire_error: PgWireError) -> ConnectorError {
         && response.message.contains("unsupported startup parameter")
     {
         let message = format!(
-            "`{}` is PgBouncer, which rejects a startup parameter that CDC requires ({}); \
-             connect directly to the server, usually on port 5432",
+            "`{}` is PgBouncer, which rejects a startup parameter that CDC requires ({}). \
+             Connect directly to the server, usually on port 5432",
             server.display_name(),
             response.message
         );

@@ -364,7 +364,7 @@ impl Source for PgChangeSource {
             .await
             .is_err()
         {
-            let message = "the source has yet to confirm that its server has not gone back in time; try again";
+            let message = "the source has yet to confirm that its server has not gone back in time. Try again";
             return Err(ConnectorError::new(ErrorKind::Unavailable, message));
         }
 
@@ -384,7 +384,7 @@ impl Source for PgChangeSource {
                         tables::load_projection(&mut catalog, &table, Some(publication)).await?;
                     let repair = RowRepair::new(&mut catalog, projection.table, &keys).await?;
                     self.repairs.try_send(repair).map_err(|_| {
-                        let message = "too many repairs are waiting; try again later";
+                        let message = "too many repairs are waiting. Try again later";
                         ConnectorError::new(ErrorKind::Unavailable, message)
                     })?;
                 }

@@ -166,12 +166,12 @@ pub(crate) fn reasons(
             .map(|problem| &*problem.fix)
             .collect();
         let reason = if fixes.is_empty() {
-            "its changes are not captured, because only its owner can publish it; grant the \
+            "its changes are not captured, because only its owner can publish it. Grant the \
              owner's role to the source's user and restart the workflow"
                 .to_owned()
         } else {
             format!(
-                "its changes are not captured until it has a usable replica identity; run `{}` in \
+                "its changes are not captured until it has a usable replica identity. Run `{}` in \
                  the source database, or add the table to `exclude_tables`",
                 fixes.join("; ")
             )
@@ -212,7 +212,7 @@ pub(crate) fn warning(problems: &[IdentityProblem], not_owned: &[String]) -> Opt
     }
     if !not_owned.is_empty() {
         parts.push(format!(
-            "not captured: {}. Only a table's owner can publish it; grant the owner's role to the user and restart the workflow",
+            "not captured: {}. Only a table's owner can publish it. Grant the owner's role to the user and restart the workflow",
             not_owned.join(", ")
         ));
     }

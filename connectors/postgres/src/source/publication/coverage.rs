@@ -140,10 +140,10 @@ async fn uncapturable_tables(
         }
 
         let reason = if kind == "f" {
-            "it is a foreign table; capture it on the server that stores it, and list it in `exclude_tables`".to_owned()
+            "it is a foreign table. Capture it on the server that stores it, and list it in `exclude_tables`".to_owned()
         } else {
             format!(
-                "it is UNLOGGED, so its changes are not in the WAL; run `ALTER TABLE {} SET LOGGED`, \
+                "it is UNLOGGED, so its changes are not in the WAL. Run `ALTER TABLE {} SET LOGGED`, \
                  or list it in `exclude_tables`",
                 table(schema, name)
             )
@@ -173,8 +173,8 @@ async fn other_schemas(
         if !schemas.is_empty() {
             let listed: Vec<_> = schemas.into_iter().take(LISTED_TABLES_MAX).collect();
             warnings.push(format!(
-                "`{entry}` in `tables` refers to the schema `{DEFAULT_SCHEMA}` only, and leaves out tables in `{}`; \
-                 write `*.{entry}` for all schemas, or `{DEFAULT_SCHEMA}.{entry}`",
+                "`{entry}` in `tables` refers to the schema `{DEFAULT_SCHEMA}` only, and leaves out tables in `{}`. \
+                 Write `*.{entry}` for all schemas, or `{DEFAULT_SCHEMA}.{entry}`",
                 listed.join("`, `")
             ));
         }

@@ -292,7 +292,7 @@ impl PublicationGuard {
         tables.retain(|it| !members.iter().any(|member| member.root == it.root));
         for unpublished in tables {
             let reason = format!(
-                "it is not in the publication; run `ALTER PUBLICATION {} ADD TABLE {}`, or list it in `exclude_tables`",
+                "it is not in the publication. Run `ALTER PUBLICATION {} ADD TABLE {}`, or list it in `exclude_tables`",
                 name(&self.publication),
                 table(&unpublished.schema, &unpublished.name)
             );

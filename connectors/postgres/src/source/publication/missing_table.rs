@@ -38,16 +38,16 @@ pub(super) async fn describe(
     let is_named = |relation: &&Relation| relation.schema == schema && relation.name == name.table;
     Ok(match relations.iter().find(is_named).map(|it| &*it.kind) {
         Some("r" | "p") => format!(
-            "table `{text}` is UNLOGGED, so its changes are not in the WAL; run ALTER TABLE {} SET LOGGED",
+            "table `{text}` is UNLOGGED, so its changes are not in the WAL. Run ALTER TABLE {} SET LOGGED",
             table(schema, &name.table)
         ),
         Some("f") => {
-            format!("`{text}` is a foreign table; capture it on the server that stores it")
+            format!("`{text}` is a foreign table. Capture it on the server that stores it")
         }
-        Some(_) => format!("`{text}` is a view; list the tables that it reads in `tables`"),
+        Some(_) => format!("`{text}` is a view. List the tables that it reads in `tables`"),
         None => match suggest(&relations, &name.table) {
             Some(similar) => format!("table `{text}` does not exist (did you mean `{similar}`?)"),
-            None => format!("table `{text}` does not exist; create it, or correct `tables`"),
+            None => format!("table `{text}` does not exist. Create it, or correct `tables`"),
         },
     })
 }

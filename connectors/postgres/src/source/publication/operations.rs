@@ -53,6 +53,6 @@ pub(crate) async fn warning(
     let finding = check(catalog, publication).await?;
     Ok(finding.map(|finding| {
         let fix = finding.mend.unwrap_or_default();
-        format!("{}; to fix it: {fix}", finding.text)
+        format!("{}. To fix it: {fix}", finding.text)
     }))
 }

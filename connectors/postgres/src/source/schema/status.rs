@@ -177,7 +177,7 @@ impl TableStatuses {
                 let reason = status.reason.as_deref();
                 let reason = reason
                     .unwrap_or("a change could not be applied to the rows that the targets have");
-                format!("{reason}; request a snapshot of the table")
+                format!("{reason}. Request a snapshot of the table")
             });
             report.diverged = status.defect.clone().or(ignored);
             reports.push(report);
@@ -213,20 +213,20 @@ fn initial_phase(leaves: &[u32], offset: PgCdcOffset) -> TablePhase {
 fn defect(layout: &TableLayout) -> Option<String> {
     if let Some(column) = layout.unpublished_key() {
         return Some(format!(
-            "key column `{}` is not published, so targets cannot tell its rows apart; set REPLICA \
+            "key column `{}` is not published, so targets cannot tell its rows apart. Set REPLICA \
              IDENTITY FULL and request a snapshot",
             column.name
         ));
     }
     if !layout.omitted.is_empty() {
         return Some(format!(
-            "the generated columns `{}` are not captured, because {OMISSION_CAUSE}; list them in \
+            "the generated columns `{}` are not captured, because {OMISSION_CAUSE}. List them in \
              `exclude_columns`, or on PostgreSQL 18 give the publication `publish_generated_columns = stored`",
             layout.omitted.join("`, `")
         ));
     }
     let name = &layout.partitions.iter().find(|it| it.is_unlogged)?.name;
     Some(format!(
-        "changes of the UNLOGGED partition {name} are not captured; run `ALTER TABLE {name} SET LOGGED`"
+        "changes of the UNLOGGED partition {name} are not captured. Run `ALTER TABLE {name} SET LOGGED`"
     ))
 }

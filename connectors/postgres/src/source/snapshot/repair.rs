@@ -40,7 +40,7 @@ impl RowRepair {
             ConnectorError::new(ErrorKind::Invalid, message)
         };
         if table.key.is_empty() {
-            return Err(invalid("it has no key; request a snapshot".to_owned()));
+            return Err(invalid("it has no key. Request a snapshot".to_owned()));
         }
         if !(1..=KEYS_MAX).contains(&keys.len()) {
             return Err(invalid(format!("a request needs 1 to {KEYS_MAX} keys")));

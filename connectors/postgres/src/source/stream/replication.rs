@@ -89,7 +89,7 @@ impl PgReplicationTask {
         let mut connection = self.endpoint.connect(PgSessionMode::Replication).await?;
         if connection.encoding() == "SQL_ASCII" {
             let message = "CDC does not support the `SQL_ASCII` encoding, which leaves the meaning of text \
-             undefined; use a database in UTF8 or another defined encoding";
+             undefined. Use a database in UTF8 or another defined encoding";
             return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
         }
         let mut server = slot::identify(&mut connection).await?;
@@ -118,7 +118,7 @@ impl PgReplicationTask {
             if existing.plugin != "pgoutput" || existing.database != server.database {
                 let message = format!(
                     "the slot `{}` was created for a different plugin or database (`{}` in \
-                     `{}`); choose another `slot_name`",
+                     `{}`). Choose another `slot_name`",
                     self.slot, existing.plugin, existing.database
                 );
                 return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));

@@ -75,7 +75,7 @@ async fn unconfigured_server_reports_every_required_statement() {
 async fn table_that_cannot_be_captured_is_reported_once_with_the_reason() {
     for (table, expected) in [
         ("custmers", "does not exist (did you mean"),
-        ("nothing_like_it", "does not exist; create it"),
+        ("nothing_like_it", "does not exist. Create it"),
         ("scratch", "is UNLOGGED"),
         ("recent", "is a view"),
         ("keyless", "publishing it would make PostgreSQL reject"),

@@ -94,8 +94,8 @@ impl AmbiguousSqlError {
             affects_all_rows: false,
             remedy: None,
             message: format!(
-                "column `{column}` is NOT NULL and has no default, but the row has no value for it; \
-                 give it a default, or add it to `columns` if that is set"
+                "column `{column}` is NOT NULL and has no default, but the row has no value for it. \
+                 Give it a default, or add it to `columns` if that is set"
             ),
         }
     }

@@ -152,7 +152,7 @@ pub fn check_history(
         problems.add("/history/to", "must be a different column than `from`");
     }
     if on_delete == SqlDelete::Mark {
-        let message = "cannot be `mark` when `history` is set, which already records when a row was deleted; remove it";
+        let message = "cannot be `mark` when `history` is set, which already records when a row was deleted. Remove it";
         problems.add("/on_delete", message);
     }
 }

@@ -56,7 +56,7 @@ pub fn triggers_error(tables: &[SqlTableName]) -> ConnectorError {
 pub(crate) fn unset_mode_warning(tables: &[SqlTableName]) -> String {
     format!(
         "the triggers and foreign keys of {} act on copied rows, so the copy may stall or differ \
-         from its source; set `apply_as: replica`, or `apply_as: client` if this is intended",
+         from its source. Set `apply_as: replica`, or `apply_as: client` if this is intended",
         list_tables(tables)
     )
 }

@@ -58,7 +58,7 @@ pub(crate) fn identify_documents<'a>(
             identified.to_mut().records[index].message.id = id.into();
         } else if message.operation == Operation::Delete {
             let detail = "a row was deleted at the source, but the sink stores each change under \
-                          its own message ID and cannot remove the earlier ones; set `mapping: auto` \
+                          its own message ID and cannot remove the earlier ones. Set `mapping: auto` \
                           to identify rows by their key";
             notices.diverged(message, detail.to_owned());
         }

@@ -385,7 +385,7 @@ impl SqlTableMapping {
         let incomplete = |missing: &str| {
             format!(
                 "table {} has no primary key, so a change must have the whole old row, but it lacks \
-                 {missing}; give the table a key, or use full row images at the source",
+                 {missing}. Give the table a key, or use full row images at the source",
                 self.table.sql
             )
         };
@@ -558,7 +558,7 @@ impl SqlTableMapping {
         let operation = if is_delete { "a delete" } else { "an update" };
         if self.table.key.is_empty() {
             return Err(format!(
-                "the message is {operation}, but table {} has no primary key to identify the row; to \
+                "the message is {operation}, but table {} has no primary key to identify the row. To \
                  fix it, run: ALTER TABLE {0} ADD PRIMARY KEY (...)",
                 self.table.sql
             ));

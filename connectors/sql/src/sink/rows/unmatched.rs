@@ -28,7 +28,7 @@ pub(crate) struct DroppedFieldLog {
 impl DroppedFieldLog {
     /// Notes a field for which a table has no column.
     pub(crate) fn warn_once(&mut self, table: &SqlTargetTable, field: &str) {
-        self.note(table, field, "the table has no column for it; add the column, or set `on_new_column` to `refuse` or `ignore`");
+        self.note(table, field, "the table has no column for it. Add the column, or set `on_new_column` to `refuse` or `ignore`");
     }
 
     /// Notes a field that none of the configured columns selects.
@@ -36,7 +36,7 @@ impl DroppedFieldLog {
         self.note(
             table,
             field,
-            "`columns` has no column for it; add one, or set `on_new_column: ignore`",
+            "`columns` has no column for it. Add one, or set `on_new_column: ignore`",
         );
     }
 
@@ -97,14 +97,14 @@ pub(crate) fn no_match_reason(table: &SqlTargetTable, body: &[u8]) -> String {
     let fields: BTreeMap<String, &RawValue> = serde_json::from_slice(body).unwrap_or_default();
     if fields.is_empty() {
         return format!(
-            "the message has no fields to write to `{}`; filter out such messages in a step",
+            "the message has no fields to write to `{}`. Filter out such messages in a step",
             table.name
         );
     }
     let columns = table.columns.iter();
     let columns = columns.filter(|column| column.writability != ColumnWritability::Never);
     format!(
-        "no field of the message ({}) matches a column of `{}` ({}); rename the fields or filter \
+        "no field of the message ({}) matches a column of `{}` ({}). Rename the fields or filter \
          out such messages in a step",
         list(fields.keys().map(String::as_str)),
         table.name,
@@ -118,7 +118,7 @@ pub(crate) fn refusal_reason<'a>(
     fields: impl Iterator<Item = &'a str>,
 ) -> String {
     format!(
-        "table `{}` has no column for {}, and `on_new_column` is `refuse`; add the columns, \
+        "table `{}` has no column for {}, and `on_new_column` is `refuse`. Add the columns, \
          or rename the fields in a step, then replay the message",
         table.name,
         list(fields)

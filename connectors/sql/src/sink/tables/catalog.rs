@@ -261,7 +261,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         // this sink's offsets and hide unwritten data.
         if candidates[0].table.eq_ignore_ascii_case(OFFSET_TABLE) {
             return Err(TableResolveError::Message(format!(
-                "the sink stores its committed offsets in `{}`; exclude that table at the source",
+                "the sink stores its committed offsets in `{}`. Exclude that table at the source",
                 candidates[0]
             )));
         }

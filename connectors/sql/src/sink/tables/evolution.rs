@@ -193,7 +193,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
                 .await?;
         } else if is_key_outdated && !is_shared {
             let message = format!(
-                "the source's key has changed, but `on_schema_change` is `ignore`; change the key of \
+                "the source's key has changed, but `on_schema_change` is `ignore`. Change the key of \
                  table `{}` accordingly, or set `on_schema_change: follow`",
                 known.name
             );
@@ -310,7 +310,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             return Ok(self.save_state(known, state).await?);
         }
         let detail = format!(
-            "the source's key is no longer that of table `{}`; request a snapshot",
+            "the source's key is no longer that of table `{}`. Request a snapshot",
             known.name
         );
         self.notices.diverged(source, detail);

@@ -27,7 +27,7 @@ pub(super) fn table_hazards(
     {
         hazards.push(format!(
             "row security gives the sink no policy for {} on table `{}`, so changes that need one become \
-             dead letters; create the policies, or give the sink's user BYPASSRLS",
+             dead letters. Create the policies, or give the sink's user BYPASSRLS",
             table.commands_without_policy.join(" or "),
             table.name
         ));
@@ -59,7 +59,7 @@ fn column_hazard(table: &SqlTargetTable, column: &Column, source: &Message) -> O
     let consequence = if is_discarded {
         "is generated, so the source's values are discarded"
     } else if is_text && target.spec.kind == ColumnKind::Json {
-        "stores the source's text as JSON strings; to store documents, parse it in a step"
+        "stores the source's text as JSON strings. To store documents, parse it in a step"
     } else {
         return None;
     };

@@ -150,7 +150,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             )),
             (_, SqlNewColumn::Add) if existing.len() + added.len() > INFERRED_COLUMNS_MAX => {
                 reject(format!(
-                    "table `{name}` would have more than {INFERRED_COLUMNS_MAX} columns; nest or remove fields in a step"
+                    "table `{name}` would have more than {INFERRED_COLUMNS_MAX} columns. Nest or remove fields in a step"
                 ))
             }
             _ => Ok(()),

@@ -139,7 +139,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             && (source.row().is_some() || source.table_event().is_some());
         if is_new && had_other_target && is_copy && follows_earlier_rows(source) {
             let detail = format!(
-                "earlier rows were written to another table than `{}`; request a snapshot, or run \
+                "earlier rows were written to another table than `{}`. Request a snapshot, or run \
                  `hermod verify --repair`",
                 known.name
             );

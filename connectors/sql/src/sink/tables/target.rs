@@ -405,7 +405,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             return Ok(());
         }
         // Some servers treat `é` as equal to `e` and report that the column already exists.
-        let hint = "the database considers the name equal to that of another column; rename one of \
+        let hint = "the database considers the name equal to that of another column. Rename one of \
                     the two, or set `on_new_column: ignore`";
         let error = missing_columns_error(&name, &columns, hint);
         Err(TableResolveError::Table(error))

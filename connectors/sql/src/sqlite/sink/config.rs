@@ -185,7 +185,7 @@ impl ConnectorConfig for SqliteSinkOptions {
             Err(message) => problems.add("/table", message),
             Ok(route) if route.has_schema() => problems.add(
                 "/table",
-                "must not have a schema, because SQLite has none; join the names with an \
+                "must not have a schema, because SQLite has none. Join the names with an \
                  underscore, as in `{schema}_{table}`",
             ),
             Ok(_) => {}
@@ -200,7 +200,7 @@ impl ConnectorConfig for SqliteSinkOptions {
             .as_encoded_bytes()
             .starts_with(b"file:")
         {
-            problems.add("/path", "SQLite URIs are not supported; use a plain path");
+            problems.add("/path", "SQLite URIs are not supported. Use a plain path");
         }
     }
 

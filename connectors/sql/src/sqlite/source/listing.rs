@@ -81,7 +81,7 @@ async fn why_unreadable(
     match result.map_err(connector_error) {
         Ok(_) => Ok(None),
         Err(error) if error.kind() == ErrorKind::ACTION_REQUIRED => Ok(Some(format!(
-            "it is a virtual table that cannot be read ({error}); add it to `exclude_tables`"
+            "it is a virtual table that cannot be read ({error}). Add it to `exclude_tables`"
         ))),
         Err(error) => Err(error),
     }

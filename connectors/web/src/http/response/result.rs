@@ -83,8 +83,8 @@ impl HttpResponseSummary {
         }
         if self.status == StatusCode::MULTI_STATUS {
             let message = format!(
-                "the {} response announces per-message results but has no array of {} results; \
-                 set `items` to the array's JSON pointer",
+                "the {} response announces per-message results but has no array of {} results. \
+                 Set `items` to the array's JSON pointer",
                 self.status,
                 sent.len()
             );

@@ -137,7 +137,7 @@ fn encode_message(
         return match serde_json::from_slice::<&RawValue>(&bytes) {
             Ok(_) => Ok(bytes),
             Err(_) => Err(
-                "payload is not valid JSON and cannot be an array element; use `format: json`"
+                "payload is not valid JSON and cannot be an array element. Use `format: json`"
                     .to_owned(),
             ),
         };

@@ -272,7 +272,7 @@ impl ConnectorConfig for HttpSinkConfig {
             if name.eq_ignore_ascii_case("content-type") && self.content_type.is_some() {
                 problems.add(
                     format!("/headers/{name}"),
-                    "conflicts with `content_type`; set only one of them",
+                    "conflicts with `content_type`. Set only one of them",
                 );
             }
         }
@@ -288,7 +288,7 @@ impl ConnectorConfig for HttpSinkConfig {
                 problems.add("/items", message);
             }
             if self.mode == HttpMode::Single {
-                let message = "only batch responses have an array of results; set `mode` to `ndjson` or \
+                let message = "only batch responses have an array of results. Set `mode` to `ndjson` or \
                  `json_array`, or remove `items`";
                 problems.add("/items", message);
             }
@@ -319,7 +319,7 @@ impl ConnectorConfig for HttpOptions {
         {
             problems.add(
                 "/compression",
-                "conflicts with the `Content-Encoding` header in `headers`; set only one of them",
+                "conflicts with the `Content-Encoding` header in `headers`. Set only one of them",
             );
         }
         let ca = self.requests.tls_ca_file.as_ref().map(|_| "tls_ca_file");

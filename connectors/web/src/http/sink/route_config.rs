@@ -113,7 +113,7 @@ fn check_route(pointer: &str, route: &HttpRoute, problems: &mut ConfigProblems) 
         if let Err(error) = check_segments(&example) {
             problems.add(pointer, error.to_string());
         } else if example.contains('#') {
-            problems.add(pointer, "must not contain `#`; write it as `%23`");
+            problems.add(pointer, "must not contain `#`. Write it as `%23`");
         }
     }
 }
@@ -131,7 +131,7 @@ pub(super) fn check_header(name: &str, value: &Secret, problems: &mut ConfigProb
     } else if !is_from_message && header == "idempotency-key" {
         problems.add(
             pointer,
-            "must differ between messages, or the service drops all but the first; use a \
+            "must differ between messages, or the service drops all but the first. Use a \
              placeholder such as `{payload.id}`",
         );
     }

@@ -43,7 +43,7 @@ pub(super) enum UnfitMessage {
     Value(#[from] UnfitValue),
     #[error(
         "the update omits the large value `{0}`, which did not change, so the request would erase \
-         it; set `on_update` to a request that merges fields, or the table's `REPLICA IDENTITY` to \
+         it. Set `on_update` to a request that merges fields, or the table's `REPLICA IDENTITY` to \
          `FULL`"
     )]
     PartialRow(String),

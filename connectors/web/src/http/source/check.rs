@@ -59,11 +59,11 @@ pub(crate) async fn check(
 
     match (&config.id, &config.changes, &config.sync_token) {
         (None, None, None) => findings.push(note(
-            "every poll reads all records; set `id` to skip those returned by the previous poll, \
+            "every poll reads all records. Set `id` to skip those returned by the previous poll, \
              or `changes` to skip all that were already read",
         )),
         (Some(_), None, None) => findings.push(note(
-            "only new records are read; set `changes` or `sync_token` to read changed ones too",
+            "only new records are read. Set `changes` or `sync_token` to read changed ones too",
         )),
         _ => {}
     }

@@ -329,7 +329,7 @@ impl HttpSourceConfig {
             problems.add("/sync_token", "cannot be combined with `changes`");
         }
         if self.sync_token.is_some() && self.format != HttpFormat::Json {
-            let message = "only applies to JSON responses; set `format: json`";
+            let message = "only applies to JSON responses. Set `format: json`";
             problems.add("/sync_token", message);
         }
     }
@@ -426,7 +426,7 @@ impl ConnectorConfig for HttpSourceConfig {
         if !self.body.is_null() && self.method == HttpSourceMethod::Get {
             problems.add(
                 "/body",
-                "only `POST` requests have a body; set `method: POST`",
+                "only `POST` requests have a body. Set `method: POST`",
             );
         }
         self.check_parameters(problems);
@@ -434,7 +434,7 @@ impl ConnectorConfig for HttpSourceConfig {
         if self.format != HttpFormat::Json && self.data_path.is_some() {
             problems.add(
                 "/data_path",
-                "only applies to JSON responses; set `format: json`",
+                "only applies to JSON responses. Set `format: json`",
             );
         }
         if self.format == HttpFormat::Raw {

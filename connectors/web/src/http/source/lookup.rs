@@ -49,11 +49,11 @@ impl HttpLookup {
         if spec.query.is_some() {
             problems.add(
                 "/query",
-                "only applies to `sql_query`; use `path` for an HTTP source",
+                "only applies to `sql_query`. Use `path` for an HTTP source",
             );
         }
         if config.format != HttpFormat::Json {
-            let message = "does not read JSON responses; set `format: json` on the source";
+            let message = "does not read JSON responses. Set `format: json` on the source";
             problems.add("/source", message);
         }
         let template = KeyRequestTemplate::new(spec, &mut problems);

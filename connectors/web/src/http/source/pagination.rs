@@ -170,14 +170,14 @@ impl HttpPaginator {
         if let Some(field) = &self.unfollowed_field {
             return Some(format!(
                 "`pages` finds no next page of `{}`, although the response's `{field}` suggests \
-                 one; check `pages`, and then reset the position to read what was missed",
+                 one. Check `pages`, and then reset the position to read what was missed",
                 display_url(&self.first_request.url)
             ));
         }
 
         self.is_token_ignored.then(|| {
             format!(
-                "the second page of `{}` repeats the first, so only one page is read; if there are \
+                "the second page of `{}` repeats the first, so only one page is read. If there are \
                  more, check `pages`, because the service appears to ignore the cursor",
                 display_url(&self.first_request.url)
             )

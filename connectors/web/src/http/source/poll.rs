@@ -159,7 +159,7 @@ impl<'a> HttpPoll<'a> {
         }
         self.warn(fetched.reported_failure.take().map(|failure| {
             format!(
-                "a page of `{}` may be incomplete, because {failure}; if records are missing, \
+                "a page of `{}` may be incomplete, because {failure}. If records are missing, \
                  reset the position",
                 display_url(&request.url)
             )
@@ -371,7 +371,7 @@ impl<'a> HttpPoll<'a> {
         self.warn(is_truncated.then(|| {
             format!(
                 "more than {RECORDS_MAX} records need to be tracked for deduplication, so some will \
-                 be delivered more than once; lower `changes.lag_ms`, or configure `changes`"
+                 be delivered more than once. Lower `changes.lag_ms`, or configure `changes`"
             )
         }));
     }

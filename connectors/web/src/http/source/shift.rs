@@ -182,7 +182,7 @@ impl ShiftGuard {
     pub(super) fn warning(&self) -> Option<String> {
         self.has_given_up.then(|| {
             "the source cannot promise that it has skipped no record: the pages are numbered, and \
-             the list keeps changing or is too long to compare; use `cursor` or `offset` pages, or \
+             the list keeps changing or is too long to compare. Use `cursor` or `offset` pages, or \
              have the service sort by `changes.field` and set `changes.ascending`"
                 .to_owned()
         })

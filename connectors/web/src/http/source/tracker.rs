@@ -278,7 +278,7 @@ impl ChangeTracker {
             .find(|(_, per_second)| (highest.value / per_second - now).abs() < DAY)?;
         Some(format!(
             "`changes.field` looks like a Unix timestamp, but is read as a sequence number, so late \
-             records can be missed; set `changes.unit: {unit}`"
+             records can be missed. Set `changes.unit: {unit}`"
         ))
     }
 

@@ -56,7 +56,7 @@ impl ConnectorConfig for WebhookConfig {
         if self.secret.as_ref().is_some_and(Secret::is_empty) {
             problems.add(
                 "/secret",
-                "must not be empty; omit it to accept unsigned requests",
+                "must not be empty. Omit it to accept unsigned requests",
             );
         }
         push::check_header("/id_header", Some(&self.id_header), problems);
@@ -64,7 +64,7 @@ impl ConnectorConfig for WebhookConfig {
         if self.key_field.is_some() && self.key_header.is_some() {
             problems.add(
                 "/key_header",
-                "cannot be combined with `key_field`; set only one of them",
+                "cannot be combined with `key_field`. Set only one of them",
             );
         }
     }

@@ -45,14 +45,14 @@ const TIMESTAMP_TOLERANCE: Duration = Duration::from_mins(5);
 /// The reason a request failed signature verification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(super) enum WebhookSignatureError {
-    #[error("signature is missing; send `X-Hub-Signature-256: sha256=HEX`")]
+    #[error("signature is missing. Send `X-Hub-Signature-256: sha256=HEX`")]
     Missing,
     #[error("`{0}` is missing, which this provider authenticates with")]
     MissingHeader(&'static str),
     #[error("token does not match the secret")]
     WrongToken,
     #[error(
-        "signature does not match the request; check the auth token or shared key, and set `public_url` to the URL that Twilio calls"
+        "signature does not match the request. Check the auth token or shared key, and set `public_url` to the URL that Twilio calls"
     )]
     TwilioMismatch,
     #[error("the signature algorithm is neither `HMAC_SHA1` nor `HMAC_SHA256`")]
@@ -61,7 +61,7 @@ pub(super) enum WebhookSignatureError {
     TooManyFields,
     #[error("signature does not match the body")]
     Mismatch,
-    #[error("the signed timestamp is more than 5 minutes from this node's time; check both clocks")]
+    #[error("the signed timestamp is more than 5 minutes from this node's time. Check both clocks")]
     Stale,
 }
 

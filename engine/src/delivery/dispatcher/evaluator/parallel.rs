@@ -147,7 +147,7 @@ impl ParallelEvaluator {
             return Ok(None);
         };
         let mut part = oldest.parts.recv().await.ok_or_else(|| {
-            StopReason::failed("an evaluation task died; see stderr for details")
+            StopReason::failed("an evaluation task died. See stderr for details")
         })??;
 
         part.exclude(oldest.detached);

@@ -44,7 +44,7 @@ pub(super) struct WaitingPoll {
 enum BodyError {
     #[error("the body has {0} bytes, but a queue allows {BODY_BYTES_MAX}")]
     TooLarge(usize),
-    #[error("the payload is not UTF-8 text; use `format: json`, which encodes it in base64")]
+    #[error("the payload is not UTF-8 text. Use `format: json`, which encodes it in base64")]
     Binary,
 }
 

@@ -70,12 +70,12 @@ impl ConnectorConfig for AggregateConfig {
         match (self.size, self.gap) {
             (None, None) => problems.add(
                 "/size",
-                "is missing; set it to a window length such as `1m`, or set `gap`",
+                "is missing. Set it to a window length such as `1m`, or set `gap`",
             ),
             (Some(_), Some(_)) => {
                 problems.add(
                     "/gap",
-                    "cannot be combined with `size`; set only one of them",
+                    "cannot be combined with `size`. Set only one of them",
                 );
             }
             _ => {}
@@ -91,7 +91,7 @@ impl ConnectorConfig for AggregateConfig {
             );
         }
         if self.gap.is_some() && self.offset.is_some() {
-            problems.add("/offset", "has no effect on session windows; remove it");
+            problems.add("/offset", "has no effect on session windows. Remove it");
         }
         if let Some(name) = &self.time_zone
             && TimeZone::get(name).is_err()

@@ -151,19 +151,19 @@ impl ConnectorConfig for LookupStepConfig {
         if self.keys.is_empty() && self.to_query().1.is_empty() {
             problems.add(
                 "/keys",
-                "is missing; list the fields of the message that form the lookup key",
+                "is missing. List the fields of the message that form the lookup key",
             );
         }
         if !self.by.is_empty() && self.by.len() != self.keys.len() {
             let (names, keys) = (self.by.len(), self.keys.len());
             let message =
-                format!("has {names} entries, but `keys` has {keys}; provide one name per key");
+                format!("has {names} entries, but `keys` has {keys}. Provide one name per key");
             problems.add("/by", message);
         }
         if !self.take.is_empty() && self.value.is_some() {
             problems.add(
                 "/value",
-                "cannot be combined with `take`; set only one of them",
+                "cannot be combined with `take`. Set only one of them",
             );
         }
         match (self.on_miss, &self.default) {

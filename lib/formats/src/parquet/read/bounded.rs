@@ -98,7 +98,7 @@ impl<R> BoundedPages<R> {
         if largest.iter().sum::<u64>() > MAX_PAGES_BYTES {
             let limit = MAX_PAGES_BYTES >> 20;
             return Err(ParquetError::General(format!(
-                "its pages decompress to more than {limit} MiB; write it with smaller pages or row groups"
+                "its pages decompress to more than {limit} MiB. Write it with smaller pages or row groups"
             )));
         }
         Ok(())

@@ -55,7 +55,7 @@ pub(super) fn line_with(
     if message.operation == Operation::Delete && message.payload.is_empty() {
         let before = message.before.clone();
         row.payload = before.map(Payload::from).ok_or_else(|| {
-            "the delete has no row to write; use `format: json` to include it".to_owned()
+            "the delete has no row to write. Use `format: json` to include it".to_owned()
         })?;
     }
     conform(&mut row, policy, notices)?;

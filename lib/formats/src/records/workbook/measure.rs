@@ -95,7 +95,7 @@ impl MemoryLimit {
         }
         let mib = self.0 >> 20;
         Err(invalid_data(format!(
-            "is a workbook that is too large: its cells would take more than {mib} MiB of memory; delete stray cells far from the \
+            "is a workbook that is too large: its cells would take more than {mib} MiB of memory. Delete stray cells far from the \
              table, or save it as CSV"
         )))
     }

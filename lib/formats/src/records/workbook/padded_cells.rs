@@ -69,7 +69,7 @@ impl PaddedCells {
                 }
                 None if cell.has_zeros && self.reported.insert(cell.column) => tracing::warn!(
                     file = file.map(|path| tracing::field::display(path.display())),
-                    "column `{name}` loses the leading zeros that the workbook shows; set \
+                    "column `{name}` loses the leading zeros that the workbook shows. Set \
                      `keep_leading_zeros` to `true` to keep them, or to `false` to read numbers"
                 ),
                 _ => {}

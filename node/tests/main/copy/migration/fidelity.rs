@@ -89,7 +89,7 @@ fn data_only_fills_the_applications_own_tables() {
     directory.copy(
         &format!("{sides} --data-only --replace"),
         2,
-        "add `--lowercase`",
+        "Add `--lowercase`",
     );
     directory.copy(
         &format!("{sides} --data-only --replace --lowercase"),

@@ -217,8 +217,8 @@ fn refusal_names_the_member_and_the_feature() {
     assert_eq!(
         messages,
         [
-            "member `n2` (version 0.1.0) does not support `{table:lower}`; upgrade it first",
-            "member `n2` (version 0.1.0) does not support `on_unsupported_value: drop_nul`; upgrade it first",
+            "member `n2` (version 0.1.0) does not support `{table:lower}`. Upgrade it first",
+            "member `n2` (version 0.1.0) does not support `on_unsupported_value: drop_nul`. Upgrade it first",
         ]
     );
 }

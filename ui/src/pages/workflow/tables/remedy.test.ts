@@ -12,7 +12,7 @@ test("the button replaces the advice of a remedy that needs no preparation", () 
   expect(
     problem("unverified", "a step changed; request a snapshot, or run `hermod verify` if not", "snapshot"),
   ).toMatchObject({ advice: "", remedy: "snapshot" });
-  expect(problem("step", "a row left; set `on_row_exit`, then request a snapshot", "snapshot")).toMatchObject(
+  expect(problem("step", "a row left. Set `on_row_exit`, then request a snapshot", "snapshot")).toMatchObject(
     {
       advice: "Set `on_row_exit`, then request a snapshot.",
       remedy: "snapshot",

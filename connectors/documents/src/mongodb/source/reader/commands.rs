@@ -31,7 +31,7 @@ impl MongodbReader {
         command: SourceCommand,
     ) -> Result<(), ConnectorError> {
         if self.position.snapshot.is_some() {
-            let message = "a snapshot is in progress; try again when it has finished";
+            let message = "a snapshot is in progress. Try again when it has finished";
             return Err(invalid(message.to_owned()));
         }
         // The stream may not have been opened yet.
@@ -44,7 +44,7 @@ impl MongodbReader {
                 let names = names.collect::<Result<Vec<_>, _>>()?;
                 if !can_list(&names) {
                     return Err(invalid(
-                        "too many collections are named; name fewer, or none to snapshot all"
+                        "too many collections are named. Name fewer, or none to snapshot all"
                             .to_owned(),
                     ));
                 }

@@ -23,7 +23,7 @@ impl MongodbReader {
             .time()
             .map_or_else(|| "the stored position".to_owned(), |time| time.to_string());
         ConnectorError::gap(format!(
-            "changes to `{name}` since {since} {explanation}; request a new snapshot, or set \
+            "changes to `{name}` since {since} {explanation}. Request a new snapshot, or set \
              `snapshot: when_needed`"
         ))
     }
@@ -45,7 +45,7 @@ impl MongodbReader {
             280 => self.gap_because(&format!("cannot be read: {server_error}")),
             40_573 => unreadable(
                 ErrorKind::ACTION_REQUIRED,
-                "change streams require a replica set; to convert a standalone server, set \
+                "change streams require a replica set. To convert a standalone server, set \
                  `replSetName` in its configuration and run rs.initiate()",
             ),
             // CommandNotSupportedOnView.
@@ -57,7 +57,7 @@ impl MongodbReader {
             47 => unreadable(
                 ErrorKind::ACTION_REQUIRED,
                 "the change was made without `changeStreamPreAndPostImages`, or its images have \
-                 expired; set `images: lookup` until the source is past it",
+                 expired. Set `images: lookup` until the source is past it",
             ),
             // BSONObjectTooLarge.
             10_334 => unreadable(

@@ -81,7 +81,7 @@ impl OpenSourceFile {
         if config.oversized == OversizedRecordPolicy::Stop || is_header {
             let line = self.line_number(0, config)?;
             let message = format!(
-                "record at offset {start} of `{}`, line {line}, exceeds {} bytes; raise \
+                "record at offset {start} of `{}`, line {line}, exceeds {} bytes. Raise \
                  `line_bytes_max` or set `oversized: skip`",
                 self.path.display(),
                 config.line_bytes_max,

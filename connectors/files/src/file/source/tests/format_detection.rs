@@ -278,7 +278,7 @@ proptest! {
                 // A few characters in a legacy encoding can be ambiguous. The source then asks for
                 // `encoding` instead of guessing.
                 Err(error) if spelling.encoding == "windows-1252" => {
-                    prop_assert!(error.to_string().contains("set `encoding`"), "{error}");
+                    prop_assert!(error.to_string().contains("`encoding`"), "{error}");
                     prop_assert!(texts.is_empty());
                     return Ok(());
                 }
@@ -396,7 +396,7 @@ fn ambiguous_file_is_rejected_with_key_to_set() {
     assert!(
         message.contains("line 1")
             && message.contains("`;`")
-            && message.contains("set `delimiter`"),
+            && message.contains("Set `delimiter`"),
         "{message}"
     );
     let explicit = LocalFilesConfig {
@@ -410,19 +410,19 @@ fn ambiguous_file_is_rejected_with_key_to_set() {
     let with_title = b"Informe, enero\nFecha;Importe\n1/1;1,50\n2/1;2,50\n";
     let message = read_error(with_title, once(RecordFormat::Csv));
     assert!(
-        message.contains("separated by `;`; set `delimiter`"),
+        message.contains("separated by `;`. Set `delimiter`"),
         "{message}"
     );
     let message = read_error(b"a~b~c\n1~2~3\n", once(RecordFormat::Csv));
     assert!(
-        message.contains("3 fields with `~`; set `delimiter`"),
+        message.contains("3 fields with `~`. Set `delimiter`"),
         "{message}"
     );
     assert_eq!(csv("time\n10:15\n").len(), 1);
     let mixed = "name\nGröße\n".as_bytes();
     let message = read_error(&[mixed, b"Caf\xe9\n"].concat(), once(RecordFormat::Csv));
     assert!(
-        message.contains("line 3") && message.contains("set `encoding`"),
+        message.contains("line 3") && message.contains("`encoding`"),
         "{message}"
     );
 }

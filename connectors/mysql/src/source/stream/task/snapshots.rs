@@ -220,7 +220,7 @@ impl BinlogTask {
         let message = format!(
             "cannot take a consistent snapshot of tables without a primary key on `{}` without \
              locking them: XA transactions are prepared (see `XA RECOVER`), or commits to those \
-             tables never pause; add a primary key, or wait for the retry",
+             tables never pause. Add a primary key, or wait for the retry",
             self.connect_options
         );
         Err(ConnectorError::new(ErrorKind::Unavailable, message))

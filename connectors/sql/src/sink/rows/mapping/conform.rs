@@ -197,7 +197,7 @@ impl SqlTableMapping {
                 .push(ColumnNeed::AllowNull(column.name.clone()));
         } else if self.checks[index].replaces_null(column) {
             let problem = self.problem(column, Misfit::Null);
-            return Err(format!("{problem}; allow NULL, or set a value in a step"));
+            return Err(format!("{problem}. Allow NULL, or set a value in a step"));
         }
         Ok(RowCell::Null)
     }

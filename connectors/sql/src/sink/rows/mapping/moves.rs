@@ -116,7 +116,7 @@ impl SqlTableMapping {
         if !(self.follows_moves && is_harmless && is_complete) {
             let detail = format!(
                 "an update changed the key of table `{}`, which is not the source's, so the old row \
-                 remains; give the table the source's key",
+                 remains. Give the table the source's key",
                 self.table.name
             );
             findings.notices.diverged(message, detail);

@@ -168,7 +168,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
     fn pause(&mut self, record: &SinkRecord, reason: &str) {
         self.state.streaks.extend(record, reason).is_paused = true;
         let detail = format!(
-            "its rows become dead letters because they all fail alike: {reason}; fix the target, \
+            "its rows become dead letters because they all fail alike: {reason}. Fix the target, \
              then replay them"
         );
         self.state

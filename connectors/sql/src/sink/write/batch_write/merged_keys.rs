@@ -37,8 +37,8 @@ pub(super) fn report(
                 .any(|other| other.message.has_same_table(message))
         {
             let detail = format!(
-                "the key of table `{}` ignores case, so a row may have overwritten another; \
-                 make the key case-sensitive, or check the copy with `hermod verify`",
+                "the key of table `{}` ignores case, so a row may have overwritten another. \
+                 Make the key case-sensitive, or check the copy with `hermod verify`",
                 change.mapping.table.name
             );
             notices.report(message, TableNoticeKind::Diverged, detail);

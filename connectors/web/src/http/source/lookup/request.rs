@@ -92,7 +92,7 @@ impl KeyRequestTemplate {
             } else if render(path, &example, push_url_value)
                 .is_ok_and(|path| path.contains(['{', '}', '#']))
             {
-                let message = "contains a `#` or an unknown placeholder; use `{1}`, `{2}`, …, one \
+                let message = "contains a `#` or an unknown placeholder. Use `{1}`, `{2}`, …, one \
                                for each entry in `keys`, or `{payload.NAME}`";
                 problems.add("/path", message);
             }
