@@ -23,7 +23,7 @@ const COMMANDS: &[Section] = &[
     ]),
     ("Write workflows", &[
         ("init, connectors", "Start from a template; look up sources, sinks and their options"),
-        ("validate, test", "Report every error in a workflow. Run its tests"),
+        ("validate, test", "Report every error in a workflow; run its tests"),
         ("convert, import", "Switch between the short and long form; convert from the Go version"),
     ]),
     ("Manage a server", &[
