@@ -246,6 +246,51 @@ async fn i17_group_remembers_an_accepted_gap_and_accepts_no_other() {
 }
 
 #[tokio::test]
+async fn i17_a_loss_between_an_accepted_gap_and_the_first_read_stops_the_source() {
+    let server = RedisTestServer::shared();
+    for settings in [json!({}), json!({"group": "g"})] {
+        let stream = unique_key("accepted-once");
+        let strict = config(server, &stream, &settings);
+        let add_and_trim = |numbers: std::ops::RangeInclusive<u32>| {
+            for n in numbers {
+                xadd(server, &stream, &format!("{n}-0"), &n.to_string());
+            }
+            server.cli(&["XTRIM", &stream, "MAXLEN", "1"]);
+        };
+        let mut reader = RedisTestReader::open(&strict, None).await;
+        for n in [1, 2] {
+            add_and_trim(n..=n);
+            reader.payloads(1).await;
+            reader.acknowledge().await;
+        }
+        reader.source.close().await.unwrap();
+
+        add_and_trim(3..=5);
+        let context = hermod_sdk::SourceContext {
+            workflow: "w".into(),
+            source: "r".into(),
+            generation: 3,
+        };
+        reader.source = super::source_factory(&strict)
+            .open_after_gap(
+                reader.position.clone(),
+                context,
+                hermod_sdk::GapRemedy::Accept,
+            )
+            .await
+            .unwrap();
+        add_and_trim(6..=9);
+
+        assert_eq!(reader.payloads(1).await, ["5"]);
+        let error = reader.read_batch().await.unwrap_err();
+        assert!(
+            error.is_gap() && error.report().contains("3 entries"),
+            "{error}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn new_group_starts_at_stored_position() {
     let (server, stream) = (RedisTestServer::shared(), unique_key("joins"));
     xadd(server, &stream, "1-0", "1");

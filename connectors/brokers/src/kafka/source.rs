@@ -151,7 +151,6 @@ impl KafkaSource {
                 self.ready.pop_front();
             }
         }
-        partitions.accepts_gap &= messages.is_empty();
         drop(partitions);
         let Some(position) = position else {
             return Ok(None);

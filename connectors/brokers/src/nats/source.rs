@@ -34,7 +34,7 @@ pub(crate) use message::message;
 pub struct NatsJetStreamSource(JetStreamReader);
 
 impl NatsJetStreamSource {
-    /// `on_loss` applies until the first message has been read.
+    /// `on_loss` applies to a gap at the start.
     async fn start(
         config: &NatsConfig,
         position: Option<Position>,
@@ -123,7 +123,9 @@ impl SourceConnector for NatsJetStreamSource {
         cx: SourceContext,
         _: GapRemedy,
     ) -> Result<Self, ConnectorError> {
-        Self::start(&config, position, &cx, NatsLossPolicy::Continue).await
+        let mut source = Self::start(&config, position, &cx, NatsLossPolicy::Continue).await?;
+        source.0.pass_gap().await?;
+        Ok(source)
     }
 
     fn terms(_: &Self::Config) -> SourceCapabilities {

@@ -48,6 +48,11 @@ enum RedisReadMode {
     },
 }
 
+const FIRST_READ: ReadLimit = ReadLimit {
+    messages: 1000,
+    bytes: 1 << 20,
+};
+
 /// Reads entries from Redis streams.
 pub struct RedisStreamSource {
     connection: RedisConnection,
@@ -113,11 +118,37 @@ impl RedisStreamSource {
                 fetched
             }
         };
-        let fetched = fetched
-            .into_iter()
-            .filter(|(_, entries)| !entries.is_empty());
-        let fetched = fetched.map(|(index, entries)| (index, entries.into()));
+        self.queue(fetched);
+        Ok(())
+    }
+
+    fn queue(&mut self, fetched: FetchedRedisEntries) {
+        let fetched = (fetched.into_iter())
+            .filter(|(_, entries)| !entries.is_empty())
+            .map(|(index, entries)| (index, entries.into()));
         self.ready.extend(fetched);
+    }
+
+    /// Takes the first entries after the gaps, which grow until then in a stream that is at its limit.
+    /// `on_loss` applies from then on.
+    async fn pass_gaps(&mut self, on_loss: RedisLossPolicy) -> Result<(), ConnectorError> {
+        let count = self.size_estimator.count(FIRST_READ, self.streams.len());
+        let has_entries = match &mut self.reader {
+            RedisReadMode::Group { group, .. } => group.skip_gaps(&self.connection).await?,
+            RedisReadMode::Standalone { reader, .. } => {
+                let fetched = reader.read_and_verify(&self.connection, count).await?;
+                self.queue(fetched);
+                false
+            }
+        };
+        if has_entries {
+            self.fetch(FIRST_READ).await?;
+        }
+
+        match &mut self.reader {
+            RedisReadMode::Group { group, .. } => group.on_loss = on_loss,
+            RedisReadMode::Standalone { reader, .. } => reader.on_loss = on_loss,
+        }
         Ok(())
     }
 
@@ -314,8 +345,7 @@ impl SourceConnector for RedisStreamSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let on_loss = config.on_loss;
-        open::source(config, position, &cx, on_loss).await
+        open::source(config, position, &cx).await
     }
 
     async fn open_after_gap(
@@ -324,7 +354,7 @@ impl SourceConnector for RedisStreamSource {
         cx: SourceContext,
         _: GapRemedy,
     ) -> Result<Self, ConnectorError> {
-        open::source(config, position, &cx, RedisLossPolicy::Continue).await
+        open::after_gap(config, position, &cx).await
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -66,7 +66,7 @@ pub(crate) struct PartitionTrackerState {
     /// Description of the most recent data loss.
     last_loss: Option<String>,
     is_closing: bool,
-    /// Whether a user has accepted a loss, and no record has been read since.
+    /// Whether a user has accepted a loss, and no partition has been assigned since.
     pub(crate) accepts_gap: bool,
 }
 
@@ -238,6 +238,7 @@ impl KafkaPartitionTracker {
         let mut state = self.lock();
         if !partitions.is_empty() {
             state.remove_placeholder();
+            state.accepts_gap = false;
         }
 
         for (key, next) in partitions {

@@ -34,6 +34,9 @@ const PREFETCH_BYTES: usize = 8 << 20;
 /// subject, the position would otherwise fall behind the stream's retention.
 const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
+/// How long to wait for a message that the stream should have.
+const FIRST_MESSAGE_TIMEOUT: Duration = Duration::from_secs(5);
+
 pub(crate) struct JetStreamReader {
     connection: NatsConnection,
     stream: Stream<Info>,
@@ -42,8 +45,6 @@ pub(crate) struct JetStreamReader {
     generation: u64,
     pub(crate) position_per_message: bool,
     config: NatsConfig,
-    /// Differs from the configured one after an accepted gap, which can grow until a message is read.
-    on_loss: NatsLossPolicy,
     /// Whether a gap in the sequence numbers can indicate data loss.
     detects_gaps: bool,
     /// The last message that was read or filtered out.
@@ -112,7 +113,6 @@ impl JetStreamReader {
             messages,
             generation: cx.generation,
             position_per_message: true,
-            on_loss,
             config: config.clone(),
             detects_gaps: filter.is_none() && position::removes_oldest_only(info),
             cursor,
@@ -130,6 +130,17 @@ impl JetStreamReader {
         })
     }
 
+    /// Takes the first message after an accepted gap, which grows until then if the stream is at its limit.
+    pub(crate) async fn pass_gap(&mut self) -> Result<(), ConnectorError> {
+        if self.detects_gaps
+            && self.stream.cached_info().state.last_sequence > self.cursor.sequence
+            && let Ok(first) = tokio::time::timeout(FIRST_MESSAGE_TIMEOUT, self.receive()).await
+        {
+            self.lookahead = first?;
+        }
+        self.check_gap(NatsLossPolicy::Continue).await
+    }
+
     /// # Cancel safety
     /// Received messages are kept for the next read.
     pub(crate) async fn read(&mut self, limit: ReadLimit) -> Result<SourceBatch, ConnectorError> {
@@ -137,19 +148,16 @@ impl JetStreamReader {
             return self.batch(Vec::new());
         }
         while self.lookahead.is_none() {
-            if let Ok(next) = tokio::time::timeout(IDLE_CHECK_INTERVAL, self.receive()).await {
-                self.lookahead = next?.or_else(|| self.try_receive());
-            } else {
-                self.on_loss = self.config.on_loss;
-                self.emit_position = self.advance_if_idle().await?;
+            match tokio::time::timeout(IDLE_CHECK_INTERVAL, self.receive()).await {
+                Ok(next) => self.lookahead = next?.or_else(|| self.try_receive()),
+                Err(_) => self.emit_position = self.advance_if_idle().await?,
             }
             if self.lookahead.is_none() && std::mem::take(&mut self.emit_position) {
                 return self.batch(Vec::new());
             }
         }
         self.emit_position = false;
-        self.check_gap().await?;
-        self.on_loss = self.config.on_loss;
+        self.check_gap(self.config.on_loss).await?;
         let (mut messages, mut bytes) = (Vec::new(), 0);
         while let Some(received) = self.lookahead.take() {
             bytes += received.message.size();
@@ -310,7 +318,7 @@ impl JetStreamReader {
 
     /// Determines whether the messages missing before the next one expired unread or were deleted
     /// individually.
-    async fn check_gap(&mut self) -> Result<(), ConnectorError> {
+    async fn check_gap(&mut self, on_loss: NatsLossPolicy) -> Result<(), ConnectorError> {
         if !self.is_after_gap() {
             return Ok(());
         }
@@ -324,7 +332,7 @@ impl JetStreamReader {
                 .cached_info()
                 .clone(),
         };
-        self.cursor = resume_position(self.cursor, &info, self.on_loss)?;
+        self.cursor = resume_position(self.cursor, &info, on_loss)?;
         if let Some(next) = &self.lookahead {
             self.cursor.sequence = next.sequence - 1;
         }

@@ -23,7 +23,7 @@ use crate::redis::{
         unexpected_reply,
     },
     protocol::{RedisPipeline, RespValue, cmd},
-    stream_info::parse_stream_info,
+    stream_info::{RedisStreamInfo, parse_stream_info},
 };
 
 /// Maximum number of entries per `XACK`.
@@ -38,8 +38,6 @@ pub(crate) struct GroupStreamState {
     /// Cursor for claiming abandoned entries. `None` between claim rounds.
     claim_cursor: Option<RedisEntryId>,
     losses: GroupLossDetector,
-    /// Differs from the group's until the group has passed an accepted gap.
-    on_loss: RedisLossPolicy,
 }
 
 /// The state needed to fetch entries as a group member.
@@ -52,24 +50,26 @@ pub(crate) struct RedisGroupConsumer {
     next_claim: Instant,
     /// Number of entries that were deleted from their stream while pending.
     pub(crate) removed: u64,
-    on_loss: RedisLossPolicy,
+    pub(crate) on_loss: RedisLossPolicy,
     /// Description of the most recent loss of entries that no consumer had received.
     pub(crate) last_loss: Option<String>,
 }
 
+/// Entries that were trimmed before the group received them.
+struct GroupGap {
+    stream: String,
+    info: RedisStreamInfo,
+    progress: GroupProgress,
+    description: String,
+}
+
 impl RedisGroupConsumer {
-    pub(crate) fn new(
-        name: String,
-        consumer: String,
-        config: &RedisSourceConfig,
-        on_loss: RedisLossPolicy,
-    ) -> Self {
+    pub(crate) fn new(name: String, consumer: String, config: &RedisSourceConfig) -> Self {
         let stream_state = |stream| GroupStreamState {
             stream,
             pending_cursor: Some(RedisEntryId::ZERO),
             claim_cursor: None,
             losses: GroupLossDetector::default(),
-            on_loss,
         };
         Self {
             name,
@@ -115,18 +115,56 @@ impl RedisGroupConsumer {
             .map_err(|error_reply| error_reply.to_error("reading"))?;
         let mut fetched = FetchedRedisEntries::new();
         for (name, entry_list) in parse_xread_reply(reply)? {
-            let index = self.stream_index(&name)?;
-            self.streams[index].on_loss = self.on_loss;
-            fetched.push((index, entry_list.entries));
+            fetched.push((self.stream_index(&name)?, entry_list.entries));
         }
         Ok((self, fetched))
     }
 
     /// Applies `on_loss` before new entries are read, which would move the group past the gap.
-    pub(crate) async fn check_for_loss(
+    async fn check_for_loss(&mut self, connection: &RedisConnection) -> Result<(), ConnectorError> {
+        for gap in self.find_gaps(connection).await? {
+            if self.last_loss.as_ref() != Some(&gap.description) {
+                self.last_loss = Some(handle_loss(gap.description, self.on_loss)?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Has the server count the lost entries as read, or the next start would find their gap again.
+    /// Returns whether entries follow a gap.
+    pub(crate) async fn skip_gaps(
         &mut self,
         connection: &RedisConnection,
-    ) -> Result<(), ConnectorError> {
+    ) -> Result<bool, ConnectorError> {
+        let mut has_entries = false;
+        for gap in self.find_gaps(connection).await? {
+            let GroupGap { info, progress, .. } = gap;
+            let last = if info.length == 0 {
+                info.newest
+            } else {
+                progress.last_delivered
+            };
+            let mut command = cmd("XGROUP");
+            command
+                .arg("SETID")
+                .arg(&gap.stream)
+                .arg(&self.name)
+                .arg(last.to_string());
+            command
+                .arg("ENTRIESREAD")
+                .number(info.added.unwrap_or(0).saturating_sub(info.length));
+            connection.query(command, "skipping a gap").await?;
+
+            has_entries |= info.length > 0;
+            self.last_loss = Some(handle_loss(gap.description, RedisLossPolicy::Continue)?);
+        }
+        Ok(has_entries)
+    }
+
+    async fn find_gaps(
+        &mut self,
+        connection: &RedisConnection,
+    ) -> Result<Vec<GroupGap>, ConnectorError> {
         let mut commands = RedisPipeline::default();
         for state in &self.streams {
             commands.cmd("XINFO").arg("STREAM").arg(&state.stream);
@@ -135,31 +173,22 @@ impl RedisGroupConsumer {
         let mut replies = connection.pipeline(commands, "reading").await?.into_iter();
         let mut next_reply = || replies.next().ok_or_else(unexpected_reply);
 
+        let mut gaps: Vec<GroupGap> = Vec::new();
         for state in &mut self.streams {
             let info = parse_stream_info(next_reply()?)?;
             let progress = GroupProgress::find(next_reply()?, &self.name)?;
-            let Some((info, progress)) = info.zip(progress) else {
-                continue;
-            };
-            let Some(loss) = state.losses.detect(&state.stream, &info, progress) else {
-                state.on_loss = self.on_loss;
-                continue;
-            };
-
-            if self.last_loss.as_ref() != Some(&loss) {
-                self.last_loss = Some(handle_loss(loss, state.on_loss)?);
-            }
-            // No entry would move the group past an accepted gap, and the next start would find it again.
-            if state.on_loss != self.on_loss && info.length == 0 {
-                let mut command = cmd("XGROUP");
-                command.arg("SETID").arg(&state.stream).arg(&self.name);
-                command.arg(info.newest.to_string());
-                command.arg("ENTRIESREAD").number(info.added.unwrap_or(0));
-                connection.query(command, "skipping a gap").await?;
-                state.on_loss = self.on_loss;
+            if let Some((info, progress)) = info.zip(progress)
+                && let Some(description) = state.losses.detect(&state.stream, &info, progress)
+            {
+                gaps.push(GroupGap {
+                    stream: state.stream.clone(),
+                    info,
+                    progress,
+                    description,
+                });
             }
         }
-        Ok(())
+        Ok(gaps)
     }
 
     fn stream_index(&self, name: &[u8]) -> Result<usize, ConnectorError> {

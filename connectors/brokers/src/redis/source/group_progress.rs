@@ -12,7 +12,7 @@ use crate::redis::{
 /// A group's part of an `XINFO GROUPS` reply.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct GroupProgress {
-    last_delivered: RedisEntryId,
+    pub(super) last_delivered: RedisEntryId,
     /// Number of entries ever added up to that one, if the server knows (Redis 7.0 and later).
     entries_read: Option<u64>,
 }

@@ -26,12 +26,10 @@ use crate::redis::{
     topology,
 };
 
-/// `on_loss` applies to a gap at the start.
 pub(crate) async fn source(
     config: RedisSourceConfig,
     position: Option<Position>,
     cx: &SourceContext,
-    on_loss: RedisLossPolicy,
 ) -> Result<RedisStreamSource, ConnectorError> {
     let streams = config.streams();
     let mut stored_positions = Vec::new();
@@ -39,9 +37,46 @@ pub(crate) async fn source(
         stored_positions.push(stored_position(position.as_ref(), stream)?);
     }
     let connection = connect(&config, &streams).await?;
-    let reader = match &config.group {
-        Some(name) => join(&connection, &config, name, &stored_positions, cx, on_loss).await?,
-        None => standalone(&connection, &config, &stored_positions, on_loss).await?,
+    let unread: Vec<usize> = (0..streams.len())
+        .filter(|index| stored_positions[*index].is_none())
+        .collect();
+    let reader = if let Some(name) = config.group.clone() {
+        for (stream, stream_position) in streams.iter().zip(&stored_positions) {
+            ensure_group(
+                &connection,
+                &config,
+                &name,
+                stream,
+                stream_position.as_ref(),
+            )
+            .await?;
+        }
+        let consumer = config.consumer.clone();
+        let consumer = consumer.unwrap_or_else(|| format!("hermod:{}/{}", cx.workflow, cx.source));
+        RedisReadMode::Group {
+            group: Box::new(RedisGroupConsumer::new(name, consumer, &config)),
+            in_flight: None,
+            session_id: new_session_id(),
+            pending: streams
+                .iter()
+                .map(|_| RedisPendingEntries::default())
+                .collect(),
+            ack_connection: RedisConnection::open_at(&config.server, connection.address()).await?,
+        }
+    } else {
+        let mut cursors = Vec::new();
+        for (stream, stream_position) in streams.iter().zip(stored_positions) {
+            cursors.push(initial_cursor(&connection, &config, stream, stream_position).await?);
+        }
+        RedisReadMode::Standalone {
+            reader: RedisStandaloneReader {
+                cursors,
+                on_loss: config.on_loss,
+                backlog: None,
+                last_loss: None,
+            },
+            in_flight: None,
+        }
     };
     let mut source = RedisStreamSource {
         connection,
@@ -58,77 +93,39 @@ pub(crate) async fn source(
     // I2: store the starting point of `new` now, however late the first entry arrives. Several streams
     // are always announced, so that watermarks wait for those that are read later.
     let starts_now = config.group.is_none() && config.start == RedisStartFrom::New;
-    let announces_unread = starts_now || source.streams.len() > 1;
-    let accepts_gap = on_loss != config.on_loss;
-    for (index, stored) in stored_positions.into_iter().enumerate() {
-        if accepts_gap || (announces_unread && stored.is_none()) {
-            let start = stored
-                .filter(|_| config.group.is_some())
-                .unwrap_or_else(|| starting_point(&source.reader, index));
-            let position = source.position(index, start)?;
+    if starts_now || source.streams.len() > 1 {
+        for index in unread {
+            let position = source.position(index, starting_point(&source.reader, index))?;
             source.initial_positions.push_back(position);
         }
     }
     Ok(source)
 }
 
-async fn join(
-    connection: &RedisConnection,
-    config: &RedisSourceConfig,
-    group: &str,
-    stored_positions: &[Option<RedisPositionKind>],
+/// Opens the source behind the gaps that its streams have now. Any later one is treated as configured.
+pub(crate) async fn after_gap(
+    config: RedisSourceConfig,
+    position: Option<Position>,
     cx: &SourceContext,
-    on_loss: RedisLossPolicy,
-) -> Result<RedisReadMode, ConnectorError> {
-    let streams = config.streams();
-    for (stream, stored) in streams.iter().zip(stored_positions) {
-        ensure_group(connection, config, group, stream, stored.as_ref(), on_loss).await?;
-    }
-
-    let consumer = (config.consumer.clone())
-        .unwrap_or_else(|| format!("hermod:{}/{}", cx.workflow, cx.source));
-    let mut member = RedisGroupConsumer::new(group.to_owned(), consumer, config, on_loss);
-    if on_loss != config.on_loss {
-        member.check_for_loss(connection).await?;
-    }
-    Ok(RedisReadMode::Group {
-        group: Box::new(member),
-        in_flight: None,
-        session_id: new_session_id(),
-        pending: streams
-            .iter()
-            .map(|_| RedisPendingEntries::default())
-            .collect(),
-        ack_connection: RedisConnection::open_at(&config.server, connection.address()).await?,
-    })
-}
-
-async fn standalone(
-    connection: &RedisConnection,
-    config: &RedisSourceConfig,
-    stored_positions: &[Option<RedisPositionKind>],
-    on_loss: RedisLossPolicy,
-) -> Result<RedisReadMode, ConnectorError> {
-    let mut cursors = Vec::new();
-    for (stream, stored) in config.streams().iter().zip(stored_positions) {
-        cursors.push(initial_cursor(connection, config, stream, stored.clone()).await?);
-    }
-
-    let mut reader = RedisStandaloneReader {
-        accepts_gap: vec![on_loss != config.on_loss; cursors.len()],
-        cursors,
-        on_loss: config.on_loss,
-        backlog: None,
-        last_loss: None,
+) -> Result<RedisStreamSource, ConnectorError> {
+    let on_loss = config.on_loss;
+    let tolerant = RedisSourceConfig {
+        on_loss: RedisLossPolicy::Continue,
+        ..config
     };
-    if on_loss != config.on_loss {
-        // This moves the cursors behind an accepted gap, so that they can be stored at once.
-        reader.read_and_verify(connection, 1).await?;
+    let mut source = source(tolerant, position.clone(), cx).await?;
+    source.pass_gaps(on_loss).await?;
+
+    source.initial_positions.clear();
+    let is_group = matches!(source.reader, RedisReadMode::Group { .. });
+    for index in 0..source.streams.len() {
+        let start = stored_position(position.as_ref(), &source.streams[index])?
+            .filter(|_| is_group)
+            .unwrap_or_else(|| starting_point(&source.reader, index));
+        let start = source.position(index, start)?;
+        source.initial_positions.push_back(start);
     }
-    Ok(RedisReadMode::Standalone {
-        reader,
-        in_flight: None,
-    })
+    Ok(source)
 }
 
 /// Returns the position in a stream before its first entry is read.
@@ -238,7 +235,6 @@ async fn ensure_group(
     group: &str,
     stream: &str,
     stream_position: Option<&RedisPositionKind>,
-    on_loss: RedisLossPolicy,
 ) -> Result<(), ConnectorError> {
     let start_id = match stream_position {
         _ if has_group(connection, group, stream).await? => return Ok(()),
@@ -254,7 +250,7 @@ async fn ensure_group(
                 "group `{group}` of stream `{stream}` disappeared after entry `{id}`: the \
                  stream was deleted, evicted or lost by the server"
             );
-            handle_loss(loss, on_loss)?;
+            handle_loss(loss, config.on_loss)?;
             "0".to_owned()
         }
         _ => match config.start {

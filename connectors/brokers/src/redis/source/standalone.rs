@@ -21,8 +21,6 @@ use crate::redis::{
 pub(crate) struct RedisStandaloneReader {
     pub(crate) cursors: Vec<RedisStreamCursor>,
     pub(crate) on_loss: RedisLossPolicy,
-    /// For each stream, whether an accepted gap may still grow. That ends with the first read.
-    pub(crate) accepts_gap: Vec<bool>,
     /// Number of unread entries on the server, if known.
     pub(crate) backlog: Option<u64>,
     /// Description of the most recent loss.
@@ -38,7 +36,6 @@ impl RedisStandaloneReader {
     ) -> Result<(Self, FetchedRedisEntries), ConnectorError> {
         loop {
             let fetched = self.read_and_verify(&connection, count).await?;
-            self.accepts_gap.fill(false);
             if !fetched.is_empty() {
                 return Ok((self, fetched));
             }
@@ -106,20 +103,15 @@ impl RedisStandaloneReader {
         let read_reply = replies.pop().ok_or_else(unexpected_reply)?;
         let mut backlog = Some(0);
         let mut cursor_moved = false;
-        let streams = self.cursors.iter_mut().zip(&mut self.accepts_gap);
-        for ((cursor, accepts_gap), info) in streams.zip(replies) {
+        for (cursor, info) in self.cursors.iter_mut().zip(replies) {
             let info = parse_stream_info(into_result(info))?;
             let previous_id = cursor.id;
             if connection.can_fail_over() && info.is_some_and(|info| cursor.follow_failover(&info))
             {
                 tracing::warn!(stream = %cursor.stream, "after a failover, the primary lacks entries that were already read; reading continues");
             }
-            match cursor.detect_loss(info.as_ref()) {
-                Some(loss) if *accepts_gap => {
-                    self.last_loss = Some(handle_loss(loss, RedisLossPolicy::Continue)?);
-                }
-                Some(loss) => self.last_loss = Some(handle_loss(loss, self.on_loss)?),
-                None => *accepts_gap = false,
+            if let Some(loss) = cursor.detect_loss(info.as_ref()) {
+                self.last_loss = Some(handle_loss(loss, self.on_loss)?);
             }
             cursor_moved |= cursor.id != previous_id;
             let added = info.map_or(Some(0), |info| info.added);
