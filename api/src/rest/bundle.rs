@@ -130,12 +130,12 @@ impl BundleOperation {
         id: &str,
     ) -> Result<(), HttpProblem> {
         let remedy = match self {
-            Self::Create => "import the workflow with `replace=true`",
-            Self::Import if !request.query_flag("replace") => "use `replace=true`",
+            Self::Create => "Import the workflow with `replace=true`",
+            Self::Import if !request.query_flag("replace") => "Use `replace=true`",
             Self::Import | Self::Update => return Ok(()),
         };
         Err(conflict(format!(
-            "{kind} `{id}` already exists; {remedy} to replace it"
+            "{kind} `{id}` already exists. {remedy} to replace it"
         )))
     }
 

@@ -69,7 +69,7 @@ pub fn plan_data_only(
 }
 
 fn check_columns(plan: &mut MigrationPlan, table: &SchemaTable, copy: &SchemaTable) {
-    const REMEDY: &str = "run the same version of the application on both sides";
+    const REMEDY: &str = "Run the same version of the application on both sides";
 
     for column in table
         .columns
@@ -78,7 +78,7 @@ fn check_columns(plan: &mut MigrationPlan, table: &SchemaTable, copy: &SchemaTab
     {
         plan.obstacles.push(
             ObjectName::within(&copy.name, "column", &column.name)
-                .remark(format!("the target lacks it; {REMEDY}")),
+                .remark(format!("the target lacks it. {REMEDY}")),
         );
     }
     for column in &copy.columns {
@@ -96,7 +96,7 @@ fn check_columns(plan: &mut MigrationPlan, table: &SchemaTable, copy: &SchemaTab
         if is_required && table.column(&column.name).is_none() {
             plan.obstacles.push(
                 ObjectName::within(&copy.name, "column", &column.name).remark(format!(
-                    "it needs a value, but the source lacks it; {REMEDY}"
+                    "it needs a value, but the source lacks it. {REMEDY}"
                 )),
             );
         }

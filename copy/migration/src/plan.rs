@@ -124,7 +124,7 @@ impl MigrationPlan {
     /// Adds an obstacle for each table whose changes cannot be followed.
     pub fn require_change_log(&mut self) {
         for table in self.expected.tables.iter().filter(|it| it.is_unlogged) {
-            let reason = "it is UNLOGGED, so `--follow` cannot see its changes; run `ALTER TABLE … SET LOGGED`, \
+            let reason = "it is UNLOGGED, so `--follow` cannot see its changes. Run `ALTER TABLE … SET LOGGED`, \
                 or leave it out with `--from-option exclude_tables=…`";
             self.obstacles
                 .push(ObjectName::new("table", &table.name).remark(reason));

@@ -98,13 +98,13 @@ impl fmt::Display for CapacityShortage {
                 ..
             } => {
                 let hint = if *is_mostly_backlog {
-                    "most of it is backlog: fix the sink that is behind"
+                    "Most of it is backlog: fix the sink that is behind"
                 } else {
-                    "dead letters and operator state count against it: replay or discard dead letters"
+                    "Dead letters and operator state count against it: replay or discard dead letters"
                 };
                 write!(
                     f,
-                    "the workflow has reached its {} MiB quota in the write-ahead log; {hint}, \
+                    "the workflow has reached its {} MiB quota in the write-ahead log. {hint}, \
                      or raise `buffer.bytes`. Without it, the quota shrinks as the backlogs of \
                      other workflows grow",
                     limit.div_ceil(1 << 20)

@@ -63,9 +63,10 @@ pub(crate) fn timestamp_at(
         .ok_or_else(|| TransformError::new(format!("`{path}` is missing")))?;
 
     read_timestamp(value, zone).ok_or_else(|| {
-        let advice =
-            timestamp_ambiguity(value).unwrap_or("use a `convert` step with a `format` to read it");
-        TransformError::new(format!("`{path}` is not a timestamp; {advice}"))
+        let cause = timestamp_ambiguity(value).map_or_default(|cause| format!(": {cause}"));
+        TransformError::new(format!(
+            "`{path}` is not a timestamp{cause}. Use a `convert` step with a `format` to read it"
+        ))
     })
 }
 

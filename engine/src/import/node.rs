@@ -114,7 +114,7 @@ fn transformation(config: &Map<String, Value>, context: &mut ImportContext<'_>) 
         };
         if steps.iter().any(can_drop) {
             let reason = "in Go Hermod a filtering step drops only its own copy of the message and the other \
-             copies continue; run the steps in sequence, or remove this one";
+             copies continue. Run the steps in sequence, or remove this one";
             return finish(Err(reason.to_owned()), config, context);
         }
         let message = "the steps now run in sequence; Go Hermod runs each on its own copy, so one step can \

@@ -75,13 +75,13 @@ pub fn check_connection(connection: &Value, schema: Option<&Value>) -> ConfigPro
 
     for key in config.keys().filter(|key| !options.contains(&key.as_str())) {
         let advice = match nearest(key, options.iter().copied()) {
-            _ if schema.declared(key).is_some() => "set it in the source or sink".to_owned(),
-            Some(option) => format!("did you mean `{option}`?"),
-            None => format!("use `{}`", options.join("`, `")),
+            _ if schema.declared(key).is_some() => "Set it in the source or sink".to_owned(),
+            Some(option) => format!("Did you mean `{option}`?"),
+            None => format!("Use `{}`", options.join("`, `")),
         };
         problems.add(
             format!("/config/{}", escape(key)),
-            format!("a `{kind}` connection has no option `{key}`; {advice}"),
+            format!("a `{kind}` connection has no option `{key}`. {advice}"),
         );
     }
     problems

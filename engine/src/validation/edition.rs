@@ -131,7 +131,8 @@ impl Edition {
         self > Self::FIRST
     }
 
-    pub(super) fn isolates_keys(self) -> bool {
+    /// Returns whether a failing key holds up as few others as possible.
+    pub fn isolates_keys(self) -> bool {
         self >= Self(3)
     }
 

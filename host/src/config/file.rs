@@ -47,10 +47,10 @@ pub(super) fn parse(file: &str, text: &str, config_errors: &mut ConfigErrors) ->
         let Some(key) = KEYS.iter().find(|key| key.name == name.as_ref()) else {
             let valid_keys: Vec<_> = KEYS.iter().map(|key| key.name).collect();
             let hint = variable::nearest(name).map_or_else(
-                || format!("valid keys are `{}`", valid_keys.join("`, `")),
-                |key| format!("did you mean `{}`?", key.name),
+                || format!("Valid keys are `{}`", valid_keys.join("`, `")),
+                |key| format!("Did you mean `{}`?", key.name),
             );
-            let message = format!("{location}: unknown key `{name}`; {hint}");
+            let message = format!("{location}: unknown key `{name}`. {hint}");
             config_errors.push_at(name, message);
             continue;
         };

@@ -71,7 +71,7 @@ fn unknown_keys_and_invalid_files_are_reported_with_line() {
     assert!(errors.details.iter().any(|detail| {
         detail
             .text
-            .starts_with("h.toml:2: unknown key `prot`; did you mean `port`?")
+            .starts_with("h.toml:2: unknown key `prot`. Did you mean `port`?")
     }));
     let mut errors = ConfigErrors::default();
     file::parse("h.toml", "port = 1\nlisten = \n", &mut errors);

@@ -105,7 +105,7 @@ pub(crate) fn normalize_text(
         return Err(TransformError::new("payload is empty"));
     }
     if str::from_utf8(&text).is_err() {
-        let reason = "payload is not valid UTF-8; set `encoding` if it uses another encoding";
+        let reason = "payload is not valid UTF-8. Set `encoding` if it uses another encoding";
         return Err(TransformError::new(reason));
     }
     let mut decoded = message.clone();

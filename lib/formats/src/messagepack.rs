@@ -273,7 +273,7 @@ impl Encoder for MessagePackEncoding {
         let value = value.map_err(|error| TransformError::new(error.to_string()))?;
         let mut out = Vec::new();
         write_value(value, &hints, &mut out).map_err(|pointer| {
-            let reason = "MessagePack cannot represent this number exactly; convert it to a string to keep its precision";
+            let reason = "MessagePack cannot represent this number exactly. Convert it to a string to keep its precision";
             TransformError::new(format!("{pointer}: {reason}"))
         })?;
         message.payload = out.into();

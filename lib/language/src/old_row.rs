@@ -11,7 +11,7 @@ use vrl::{
 
 use crate::ProgramRunError;
 
-const REMEDY: &str = "in PostgreSQL, run `ALTER TABLE … REPLICA IDENTITY FULL`; in MongoDB, enable \
+const REMEDY: &str = "In PostgreSQL, run `ALTER TABLE … REPLICA IDENTITY FULL`. In MongoDB, enable \
                       the collection's pre-images";
 
 /// Returns the field of `%before` that a path reads, which is empty for the whole row.
@@ -62,7 +62,7 @@ impl OldRowCheck {
         match unsent_field(message, read) {
             Some(field) if self.is_required && !self.is_guarded => Err(ProgramRunError(format!(
                 "the condition reads `%before.{field}`, but the source did not send the old row of \
-                 this update to `{}`; {REMEDY}",
+                 this update to `{}`. {REMEDY}",
                 message.table
             ))),
             _ => {
@@ -78,7 +78,7 @@ impl OldRowCheck {
             tracing::warn!(
                 table = %message.table,
                 "a step reads `%before`, which is null because the source does not send the old row \
-                 of an update; {REMEDY}"
+                 of an update. {REMEDY}"
             );
         }
     }

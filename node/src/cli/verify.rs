@@ -105,11 +105,11 @@ pub(super) fn run(
 
     let config = load_config()?;
     let verify = || file::run(&config, path, options, |ended| finish(arguments, ended));
-    let advice = "to verify a workflow there, name its ID instead of a file";
+    let advice = "To verify a workflow there, name its ID instead of a file";
     match arguments.client.server.as_deref() {
         Some(flag) => {
             let server = client::resolve_server(Some(flag))?;
-            let note = format!("using the file, not server `{server}`; {advice}");
+            let note = format!("using the file, not server `{server}`. {advice}");
             unasked_server::with_note(&note, verify)
         }
         None if data_dir_given => verify(),

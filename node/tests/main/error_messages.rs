@@ -115,7 +115,7 @@ fn unchanged_error_is_logged_once_while_it_is_retried() {
     assert_eq!(
         dead_letter["reason"],
         "column `total` of type `numeric(10,2)` in table `public.Orders` cannot hold a value of this \
-         type or notation; change the column's type, convert the value in a step, or set \
+         type or notation. Change the column's type, convert the value in a step, or set \
          `on_unsupported_value`"
     );
     assert!(!node.stderr().contains("hunter2"));

@@ -81,8 +81,8 @@ impl CompleteCopies {
              not have the row to take it from"
         );
         if stored == CopyCompleteness::Complete {
-            let advice = "unless a snapshot is under way, run `hermod verify --repair`";
-            notices.warn(message, &format!("{detail}; {advice}"));
+            let advice = "Unless a snapshot is under way, run `hermod verify --repair`";
+            notices.warn(message, &format!("{detail}. {advice}"));
             self.0.insert(key);
             return Ok(());
         }

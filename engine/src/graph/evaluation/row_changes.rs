@@ -16,7 +16,7 @@ use crate::graph::{
 };
 
 const FULL_IDENTITY_HINT: &str =
-    "set `REPLICA IDENTITY FULL` on the table, then request a snapshot";
+    "Set `REPLICA IDENTITY FULL` on the table, then request a snapshot";
 
 /// A branch that a change did not take, although its row may be in the copies behind it.
 #[derive(Debug)]
@@ -140,7 +140,7 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
             if let Some(column) = column.filter(|_| !is_untouched) {
                 let reason = format!(
                     "step `{id}` needs whole rows, but an update omitted the unchanged column \
-                     `{column}`; {FULL_IDENTITY_HINT}"
+                     `{column}`. {FULL_IDENTITY_HINT}"
                 );
                 return self.notify(step, &change.notice(reason));
             }
@@ -196,7 +196,7 @@ fn exit_message(
     }
     let column = &change.columns[0];
     let reason = if is_wanted {
-        format!("step `{step}` needs the old value of column `{column}`; {FULL_IDENTITY_HINT}")
+        format!("step `{step}` needs the old value of column `{column}`. {FULL_IDENTITY_HINT}")
     } else {
         format!(
             "an updated row no longer passes step `{step}`, so the copy may have its old values. \

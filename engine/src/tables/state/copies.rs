@@ -173,7 +173,7 @@ impl TrackerState {
         } else {
             (DivergenceRemedy::Repair, REMEDY)
         };
-        let reason = format!("{}; {advice}", shorten(reason));
+        let reason = format!("{}. To fix it: {advice}", shorten(reason));
         let event = CopyEvent::Doubted {
             reason: &reason,
             remedy,

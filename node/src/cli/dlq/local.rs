@@ -125,7 +125,7 @@ impl LocalDlq {
                 return Err(CommandError::new(ErrorCode::NoSuchWorkflow, problem).with_hint(hint));
             }
         }
-        warn(&format!("{problem}; {hint}"));
+        warn(&format!("{problem}. To fix it: {hint}"));
         Ok(())
     }
 

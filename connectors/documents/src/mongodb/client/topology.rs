@@ -136,9 +136,9 @@ impl MongodbTopology {
     /// Explains why no server can run a command.
     pub(super) fn selection_error(&self) -> ConnectorError {
         let hint = if self.is_encrypted {
-            "if the server requires a client certificate, set `tls.certificate_file`"
+            "If the server requires a client certificate, set `tls.certificate_file`"
         } else {
-            "if the server requires TLS, set `tls: {}`"
+            "If the server requires TLS, set `tls: {}`"
         };
         let (mut kind, mut reasons) = (ErrorKind::Unavailable, Vec::new());
         for (name, server) in self.lock().iter().filter(|(_, server)| server.is_member) {
@@ -149,7 +149,7 @@ impl MongodbTopology {
                     }
                     reason.clone()
                 }
-                (None, Some(reason)) => format!("`{name}` does not respond ({reason}); {hint}"),
+                (None, Some(reason)) => format!("`{name}` does not respond ({reason}). {hint}"),
                 (None, None) => format!("`{name}` is not available as the primary"),
             });
         }

@@ -138,9 +138,9 @@ pub(crate) async fn find(
         }
         let hint = match case_variant(client, &name).await? {
             Some(similar) => format!("`{similar}` exists, but names are case-sensitive"),
-            None => "create it, or set `create_table`".to_owned(),
+            None => "Create it, or set `create_table`".to_owned(),
         };
-        let message = format!("the table `{}` does not exist; {hint}", options.table);
+        let message = format!("the table `{}` does not exist. {hint}", options.table);
         return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
             .with_cause(ErrorCause::MissingObject));
     };

@@ -82,7 +82,8 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
                 ConnectorError::new(ErrorKind::ACTION_REQUIRED, problem).with_remedy(REMEDIES);
             return Err(TableResolveError::Table(error));
         }
-        self.notices.warn(source, &format!("{problem}; {REMEDIES}"));
+        self.notices
+            .warn(source, &format!("{problem}. To fix it: {REMEDIES}"));
         Ok(known)
     }
 }

@@ -84,7 +84,7 @@ async fn omit_tables_without_columns(
         .collect();
 
     for table in tables.extract_if(.., |table| ids.contains(&table.id.to_string())) {
-        let reason = "it has no columns; add it to `exclude_tables`";
+        let reason = "it has no columns. Add it to `exclude_tables`";
         coverage
             .omitted
             .insert(table.display_name(), reason.to_owned());

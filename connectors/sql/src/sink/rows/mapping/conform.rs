@@ -227,24 +227,25 @@ impl SqlTableMapping {
             _ => return None,
         };
         Some(format!(
-            "to fix it, run: ALTER TABLE {} {change}",
+            "To fix it, run: ALTER TABLE {} {change}",
             self.table.sql
         ))
     }
 
     fn rejection(&self, column: &Column, misfit: Misfit) -> String {
+        let problem = self.problem(column, misfit);
+        if let Some(failure) = self.failure(&column.name) {
+            return format!("{problem}; {failure}");
+        }
+
         let remedy = if column.key {
-            "change the column's type, or convert the value in a step"
+            "Change the column's type, or convert the value in a step"
         } else {
-            "change the column's type, convert the value in a step, or set `on_unsupported_value`"
+            "Change the column's type, convert the value in a step, or set `on_unsupported_value`"
         };
         let statement = self
             .lengthening(column)
             .filter(|_| misfit == Misfit::TooLong);
-        let advice = self
-            .failure(&column.name)
-            .or(statement.as_deref())
-            .unwrap_or(remedy);
-        format!("{}; {advice}", self.problem(column, misfit))
+        format!("{problem}. {}", statement.as_deref().unwrap_or(remedy))
     }
 }
