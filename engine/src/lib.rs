@@ -120,6 +120,7 @@ pub mod internal {
         ReceivedMessage, VISIBILITY_MAX,
     };
     pub use crate::graph::transformation_type;
+    pub use crate::plan::have_same_key;
     pub use crate::primitives::gates::GatedFormat;
     pub use crate::primitives::limits::EngineLimits;
     pub use crate::runtime::engine::deletion::{

@@ -31,7 +31,8 @@ pub(crate) use execution::{ExecutionPlan, LookupFactory, LookupSource};
 pub(crate) use graph::DECODE;
 pub use graph::{EdgeDocument, GraphDocument, StepDocument};
 pub use hermod_sdk::nearest;
-pub(crate) use key_settings::{KeySettings, SourceKey, UnknownKey};
+pub use key_settings::have_same_key;
+pub(crate) use key_settings::{KeySettings, SourceKey, UnknownKey, stored_headers};
 pub(crate) use lane_key::{LaneKey, LaneRoute};
 pub(crate) use lanes::{LANES_MAX, LanePlan, lanes_unsupported_reason};
 pub(crate) use options::{

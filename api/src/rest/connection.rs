@@ -5,7 +5,7 @@ use std::sync::Arc;
 use hermod_model::document::ConnectorRef;
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
-    ObjectKey, ObjectPrecondition,
+    ObjectKey, ObjectKind, ObjectPrecondition,
     internal::save_connector,
     registry::{AuditAction, ConnectorWrite, RegistryEntity},
 };
@@ -226,6 +226,9 @@ pub(crate) async fn update(
     .await?;
     let key = ObjectKey::new(kind, id.as_str());
     dependents::check_change(&context, &request, &[(&key, &document)], None).await?;
+    if kind == ObjectKind::Source {
+        dependents::check_new_key(&context, (&key, &document), &stored.document).await?;
+    }
     let list_name = format!("{}s", direction_name(direction));
     let change = json!({ &list_name: [&document] });
     let relocate = |pointer: &str| pointer.replacen(&format!("/{list_name}/0"), "", 1);

@@ -221,7 +221,7 @@ fn sources() -> Vec<ApiRoute> {
             .body::<ConnectionDraft>().query(&[DRAFT]),
         route(get("/api/sources/{id}"), "getSource", VIEWER, "Returns a source", json::<ConnectionView>(), by!(connection::read, ConnectorDirection::Source)).etag(),
         route(put("/api/sources/{id}"), "updateSource", EDITOR, "Updates a source", json::<ConnectionView>(), by!(connection::update, ConnectorDirection::Source))
-            .body::<ConnectionDraft>().if_match().etag(),
+            .body::<ConnectionDraft>().if_match().etag().errors(&[409]),
         route(delete("/api/sources/{id}"), "deleteSource", EDITOR, "Deletes a source that no workflow uses", NO_CONTENT, by!(connection::delete, ConnectorDirection::Source))
             .if_match().errors(&[409]),
         route(post("/api/sources/{id}/test"), "testSavedSource", EDITOR, "Tests a saved source", json::<ExtendedConnectionTestResult>(), by!(connection::test_saved, ConnectorDirection::Source)),

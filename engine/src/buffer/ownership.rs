@@ -8,6 +8,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
     sync::Arc,
+    time::Duration,
 };
 
 use async_trait::async_trait;
@@ -157,7 +158,17 @@ pub struct BacklogKeys {
     pub(crate) sinks: BTreeMap<String, BTreeSet<u64>>,
 }
 
+/// Returns how often a set of keys is passed on. A large one takes longer.
+pub(crate) fn keys_interval(keys: usize) -> Duration {
+    Duration::from_millis(250 + keys as u64 / 16)
+}
+
 impl BacklogKeys {
+    /// Returns the number of keys of all sinks.
+    pub fn count(&self) -> usize {
+        self.sinks.values().map(BTreeSet::len).sum()
+    }
+
     /// Returns the keys of two backlogs together, as far as both are known.
     #[must_use]
     pub fn union(mut self, other: &Self) -> Self {

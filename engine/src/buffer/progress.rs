@@ -207,13 +207,13 @@ impl DeliveryProgress {
         }
     }
 
-    /// The same for all records of a queue, wherever its cursor is. It must need no checkpoint.
-    pub(crate) fn set_queue_keys(&self, sink: usize, keys: Option<BTreeSet<u64>>) {
-        self.state.lock().sinks[sink].queue_keys = keys;
+    /// The same for all of its records, wherever its cursor is. It must need no further checkpoint.
+    pub(crate) fn set_buffered_keys(&self, sink: usize, keys: BTreeSet<u64>) {
+        self.state.lock().sinks[sink].buffered_keys = Some(keys);
     }
 
-    pub(super) fn queue_keys(&self, sink: usize) -> Option<BTreeSet<u64>> {
-        self.state.lock().sinks[sink].queue_keys.clone()
+    pub(super) fn buffered_keys(&self, sink: usize) -> Option<BTreeSet<u64>> {
+        self.state.lock().sinks[sink].buffered_keys.clone()
     }
 
     /// Returns whether previous owners may still have older messages to deliver.

@@ -13,15 +13,18 @@
 //! once it fills the queues or keeps delivered messages in the buffer.
 //!
 //! Later messages wait for it only where order demands that: all behind a barrier, and after an edit or
-//! a handover those that have its key. The scheduler ends a wait of all by giving up a blamed key.
+//! a [`handover`] those that have its key, which a [`comparison`] finds. The scheduler ends a wait of all by
+//! giving up a blamed key.
 //!
 //! In a queue, [`consumers`] take the place of the requests.
 
 mod attempt;
+mod comparison;
 mod consumers;
 mod edits;
 mod feed;
 mod fetch;
+mod handover;
 mod parking;
 mod queues;
 mod record;
@@ -37,6 +40,7 @@ use std::{collections::BTreeSet, mem, sync::Arc, time::Duration};
 use hermod_sdk::{MessageMetadata, RequestUnit, Sink};
 use tokio::{
     sync::{mpsc, watch},
+    task::JoinError,
     time::{Instant, sleep_until},
 };
 
@@ -61,8 +65,10 @@ use crate::{
     },
 };
 use attempt::TaskOutput;
+use comparison::EditComparison;
 use feed::FeedRequests;
 use fetch::MessageFetch;
+use handover::HandoverKeys;
 use parking::{KeyParking, ParkingSubjects};
 use queues::QueueBlockage;
 use record::{QueuedRecord, Reload};
@@ -240,11 +246,14 @@ impl KeyedDelivery {
     async fn write(&mut self, mut feed: FeedRequests) -> Result<(), StopReason> {
         let mut controls = self.delivery.flow.watch_controls();
         let mut retry_requests = *controls.borrow();
+        let mut comparison = EditComparison::default();
+        let mut handover = HandoverKeys::default();
         loop {
             let is_stalled = self.is_stalled();
             self.scheduler.queues_mut().resize(is_stalled);
             self.load().await?;
             self.skip_requested().await?;
+            self.let_others_pass(&mut comparison, &mut handover).await?;
             let mut send_at = self.dispatch(Instant::now());
             let is_reviewed = self.review(false, Instant::now()).await?;
             if is_reviewed {
@@ -260,7 +269,9 @@ impl KeyedDelivery {
             self.delivery
                 .reporter
                 .set_oldest_in_flight(self.window.oldest_ms());
-            self.status.publish(&self.scheduler, &self.parking, now);
+            let is_comparing = comparison.is_running() || self.parking.has_tasks();
+            self.status
+                .publish(&self.scheduler, &self.parking, is_comparing, now);
 
             if self.end_input().await? {
                 return Ok(());
@@ -280,6 +291,7 @@ impl KeyedDelivery {
                 }
                 Ok(()) = self.earlier_keys.changed(), if self.parking.has_earlier_keys() => self.hold_earlier_keys(),
                 Some(event) = self.parking.next_event() => self.parking.follow(event?, &mut self.scheduler),
+                Some(chunk) = comparison.next() => comparison.compare(chunk?, &self.delivery),
                 Ok(()) = controls.changed() => {
                     let requests = *controls.borrow_and_update();
                     if mem::replace(&mut retry_requests, requests) != requests {
@@ -289,6 +301,46 @@ impl KeyedDelivery {
                 () = sleep_until(wake_at.unwrap_or(now)), if wake_at.is_some() => {}
             }
         }
+    }
+
+    /// I13: lets the next version or owner go on with the other keys while one is stuck. Without such a key,
+    /// the earlier messages are soon settled anyway, and need not run through the steps twice.
+    async fn let_others_pass(
+        &mut self,
+        comparison: &mut EditComparison,
+        handover: &mut HandoverKeys,
+    ) -> Result<(), StopReason> {
+        let now = Instant::now();
+        let is_edited = self.scheduler.queues().waiting_version().is_some();
+        let is_handing_over = self.is_handing_over(now);
+        let is_needed = (is_edited || is_handing_over) && self.scheduler.has_stuck_key(now);
+
+        if is_needed
+            && is_handing_over
+            && let Some(keys) = handover.find(self, comparison, Duration::ZERO, now)
+        {
+            Box::pin(handover::publish_after_checkpoint(self, keys)).await?;
+        }
+        if is_needed || comparison.is_active() {
+            Box::pin(comparison.advance(self)).await?;
+        }
+        // All keys wait for such a message, so it may have to be given up.
+        if self.scheduler.is_any_stuck(&comparison.barrier_keys(), now) {
+            self.scheduler.queues_mut().fence();
+        }
+        Ok(())
+    }
+
+    fn has_read_all(&self) -> bool {
+        matches!(self.input, FeedState::Ended(Ok(()))) && !self.scheduler.queues().is_holding()
+    }
+
+    /// Returns whether a next owner may be waiting to learn which keys are left.
+    fn is_handing_over(&self, now: Instant) -> bool {
+        matches!(self.input, FeedState::Ended(_))
+            && (self.setup.isolates_keys
+                || self.scheduler.is_overdue(now)
+                || self.parking.has_earlier_keys())
     }
 
     /// Handles what follows the records that were read, once they are settled. Returns whether the sink is closed.
@@ -364,16 +416,14 @@ impl KeyedDelivery {
             return Ok(false);
         }
 
-        let lets_others_pass = self.setup.isolates_keys
-            || self.scheduler.is_overdue(now)
-            || self.parking.has_earlier_keys();
+        let is_handing_over = self.is_handing_over(now);
         let subjects = ParkingSubjects {
             scheduler: &mut self.scheduler,
             window: &mut self.window,
             tasks: &mut self.tasks,
             has_seen_keys: self.has_seen_keys,
             is_patient,
-            is_handing_over: lets_others_pass && matches!(self.input, FeedState::Ended(_)),
+            is_handing_over,
         };
         self.parking.review(subjects, now).await.map(|()| true)
     }
@@ -581,4 +631,8 @@ impl KeyedDelivery {
 /// Returns whether a drain with this deadline leaves behind what it cannot deliver soon.
 fn is_stop(deadline: Instant) -> bool {
     deadline < Instant::now() + STOP_TIME_MAX
+}
+
+fn task_died(error: &JoinError) -> StopReason {
+    StopReason::failed(format!("a task of a sink died: {error}"))
 }

@@ -60,8 +60,7 @@ impl SourceKey {
                 Self::Metadata(entry.clone())
             }
             [(name, Value::String(header))] if *name == "key_header" => {
-                let header = header.to_ascii_lowercase().replace('-', "_");
-                Self::Header(format!("header_{header}"))
+                Self::Header(header_entry(header))
             }
             _ => Self::Unstored(hash),
         };
@@ -69,7 +68,50 @@ impl SourceKey {
     }
 }
 
+/// Returns whether two `config`s of a source say the same of its messages' keys.
+pub fn have_same_key(before: &Map<String, Value>, after: &Map<String, Value>) -> bool {
+    SourceKey::of(before) == SourceKey::of(after)
+}
+
+/// Returns the entries of the metadata in which a source stores headers. A trailing `*` matches any suffix.
+pub(crate) fn stored_headers(config: &Map<String, Value>) -> Vec<String> {
+    let patterns = config.get("include_headers").and_then(Value::as_array);
+    let patterns = patterns.into_iter().flatten().filter_map(Value::as_str);
+    patterns.map(header_entry).collect()
+}
+
+fn header_entry(header: &str) -> String {
+    format!("header_{}", header.to_ascii_lowercase().replace('-', "_"))
+}
+
 impl KeySettings {
+    /// Returns whether these settings can be applied to the messages that others have accepted, whose
+    /// sources have [stored](stored_headers) some headers.
+    pub(crate) fn can_rekey(&self, accepted_with: &Self, stored_headers: &[String]) -> bool {
+        let is_stored = |entry: &str| {
+            (stored_headers.iter()).any(|pattern| {
+                (pattern.strip_suffix('*'))
+                    .map_or(pattern == entry, |start| entry.starts_with(start))
+            })
+        };
+        let is_known = |(step, key): (&String, &SourceKey)| match key {
+            _ if accepted_with
+                .of_source(step)
+                .is_none_or(|before| before == key) =>
+            {
+                true
+            }
+            SourceKey::Field(_) | SourceKey::Metadata(_) => true,
+            // Messages without a key make all later ones wait anyway.
+            SourceKey::Header(entry) => {
+                is_stored(entry) || accepted_with.of_source(step) == Some(&SourceKey::Default)
+            }
+            SourceKey::Default | SourceKey::Unstored(_) => false,
+        };
+        self.fingerprint == accepted_with.fingerprint
+            || (!self.sources.is_empty() && self.sources.iter().all(is_known))
+    }
+
     /// Returns the key that these settings would have given a message that was accepted with others.
     /// `source` is the step at which it entered, unless a stateful step or a replay has made it.
     pub(crate) fn key_of(
@@ -126,6 +168,20 @@ mod tests {
             ]
             .into(),
         }
+    }
+
+    #[test]
+    fn i13_only_stored_data_gives_waiting_messages_a_new_key() {
+        let before = settings(&json!({"key_field": "id"}));
+        let config = json!({"include_headers": ["X-Shop", "X-Tenant-*"]});
+        let stored = stored_headers(config.as_object().unwrap());
+
+        for (header, is_stored) in [("x-shop", true), ("X-Tenant-Id", true), ("X-Shops", false)] {
+            let after = settings(&json!({"key_header": header}));
+            assert_eq!(after.can_rekey(&before, &stored), is_stored, "{header}");
+        }
+        assert!(settings(&json!({"key_field": "other"})).can_rekey(&before, &[]));
+        assert!(!KeySettings::default().can_rekey(&before, &stored));
     }
 
     #[test]

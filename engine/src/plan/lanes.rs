@@ -12,6 +12,13 @@ pub(crate) struct LanePlan {
     pub(crate) key: LaneKey,
 }
 
+impl LanePlan {
+    const SERIAL: Self = Self {
+        count: 1,
+        key: LaneKey::Total,
+    };
+}
+
 impl ExecutionPlan {
     /// Returns how a sink is written per key, or `None` if it gets one batch after the other.
     ///
@@ -20,11 +27,17 @@ impl ExecutionPlan {
     pub(crate) fn lanes_of(&self, sink: &SinkPlan) -> Option<LanePlan> {
         let sends_each = sink.factory.terms().requests == Some(RequestUnit::Message)
             && lanes_unsupported_reason(&*sink.factory).is_none();
-        let serial = sends_each.then_some(LanePlan {
-            count: 1,
-            key: LaneKey::Total,
-        });
-        self.options_of(&sink.id).lanes.or(serial)
+        (self.options_of(&sink.id).lanes).or(sends_each.then_some(LanePlan::SERIAL))
+    }
+
+    /// Writes some sinks per key even with one lane, because only that passes over what is settled ahead of the cursor.
+    pub(crate) fn keep_writing_per_key(&mut self, is_chosen: impl Fn(&SinkPlan) -> bool) {
+        for sink in &self.sinks {
+            if is_chosen(sink) && lanes_unsupported_reason(&*sink.factory).is_none() {
+                let options = self.sink_options.entry(sink.id.clone()).or_default();
+                options.lanes.get_or_insert(LanePlan::SERIAL);
+            }
+        }
     }
 }
 

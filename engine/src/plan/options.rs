@@ -22,6 +22,8 @@ pub(crate) struct WorkflowOptions {
     /// Whether a failing key holds up as few others as possible, as in edition 3.
     pub(crate) isolates_keys: bool,
     pub(crate) key_settings: KeySettings,
+    /// The headers that the sources store with each message, in edition 3.
+    pub(crate) stored_headers: Vec<String>,
     /// How many tables have a status, if not the default.
     pub(crate) max_tables: Option<usize>,
     pub(crate) checks: SafetyChecks,

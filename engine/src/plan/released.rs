@@ -36,6 +36,7 @@ const RATE_LIMIT: &str = "rate_limit";
 const REPLICATES_SOURCE: &str = "replicates_source";
 const SHARD_KEY: &str = "shard_key";
 const SOURCE_KEYS: &str = "source_keys";
+const STORED_HEADERS: &str = "stored_headers";
 const STRICT_CHECKS: &str = "strict_checks";
 const VERIFY: &str = "verify";
 
@@ -57,6 +58,7 @@ pub(crate) fn encoded_option_keys(step_type: &str) -> &'static [&'static str] {
             PRIORITIZE_DEAD_LETTERS,
             REPLICATES_SOURCE,
             SOURCE_KEYS,
+            STORED_HEADERS,
             STRICT_CHECKS,
             VERIFY,
         ],
@@ -204,6 +206,7 @@ impl WorkflowPlan {
                 fingerprint: decode(config, KEY_SETTINGS).unwrap_or(0),
                 sources: decode(config, SOURCE_KEYS).unwrap_or_default(),
             },
+            stored_headers: decode(config, STORED_HEADERS).unwrap_or_default(),
             max_tables: decode(config, MAX_TABLES),
             retention: decode(config, KEEP),
             idempotency: decode(config, IDEMPOTENCY).unwrap_or_default(),
@@ -228,6 +231,7 @@ fn encode_workflow_options(options: &WorkflowOptions, config: &mut Map<String, V
         replicates_source,
         isolates_keys,
         key_settings,
+        stored_headers,
         max_tables,
         checks,
         retention,
@@ -266,6 +270,11 @@ fn encode_workflow_options(options: &WorkflowOptions, config: &mut Map<String, V
         config,
         SOURCE_KEYS,
         Some(&key_settings.sources).filter(|sources| !sources.is_empty()),
+    );
+    encode(
+        config,
+        STORED_HEADERS,
+        Some(stored_headers).filter(|headers| !headers.is_empty()),
     );
     encode(config, MAX_TABLES, *max_tables);
     encode(config, KEEP, *retention);

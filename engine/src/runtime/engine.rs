@@ -349,6 +349,11 @@ impl Engine {
             plan.sinks
                 .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
             let log = self.log().ok_or(StartError::NoLog)?;
+            // I4: a next owner may have gone on with the keys that are settled.
+            plan.keep_writing_per_key(|sink| {
+                (log.log().register(&keys::settled(scope, &sink.id))).is_some()
+            });
+
             let takeover =
                 takeover::take_over_orphan(&log, &plan, scope, epoch, &orders, others).await?;
             takeover.versions.connect(&plan.lookup_sources);

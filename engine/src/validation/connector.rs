@@ -53,6 +53,8 @@ pub(super) struct ConnectorSettings {
     pub(super) stops_at_oversized: Option<bool>,
     /// Where a source finds a message's key, with a fingerprint of those settings.
     pub(super) key: Option<(SourceKey, u64)>,
+    /// The headers that a source stores with each message.
+    pub(super) stored_headers: Vec<String>,
     /// Whether a source [reads one node's own files or input](reads_local_input).
     pub(super) is_local: bool,
     pub(super) ignores_table_events: Option<bool>,
@@ -90,6 +92,7 @@ impl ConnectorSettings {
             ),
             stops_at_oversized: None,
             key: None,
+            stored_headers: Vec::new(),
             is_local: false,
             ignores_table_events: section.one_of(
                 "on_table_event",
@@ -152,6 +155,7 @@ pub(super) fn sources(
             prepare_config(&mut fields.config, &schema, edition, &section, report);
         }
         settings.key = SourceKey::of(&fields.config);
+        settings.stored_headers = crate::plan::stored_headers(&fields.config);
         let config = Value::Object(fields.config);
         settings.is_local =
             entry.is_some_and(|entry| reads_local_input(entry.spec.locality, &schema, &config));

@@ -199,8 +199,7 @@ fn assemble(
 
     let source = source?;
     settings.options.replicates_source = is_rereadable && trusts_replicas;
-    settings.options.key_settings = key_settings(sources, &steps);
-    settings.options.isolates_keys = edition.isolates_keys();
+    set_key_options(&mut settings, sources, &steps, edition);
     settings.options.checks = edition.checks();
     settings.options.stops_at_oversized = sources.iter().any(|declared| {
         *declared.id == *source.id && declared.settings.stops_at_oversized == Some(true)
@@ -219,6 +218,21 @@ fn assemble(
         auxiliary_sinks: used.auxiliary,
         graph: graph?,
     })
+}
+
+fn set_key_options(
+    settings: &mut WorkflowSettings,
+    sources: &[DeclaredConnector<SourcePlan>],
+    steps: &[&StepDocument],
+    edition: Edition,
+) {
+    let options = &mut settings.options;
+    options.key_settings = key_settings(sources, steps);
+    options.isolates_keys = edition.isolates_keys();
+    if edition.isolates_keys() {
+        let stored = sources.iter().flat_map(|it| &it.settings.stored_headers);
+        options.stored_headers = stored.cloned().collect();
+    }
 }
 
 fn key_settings(sources: &[DeclaredConnector<SourcePlan>], steps: &[&StepDocument]) -> KeySettings {

@@ -169,6 +169,73 @@ fn i4_a_new_key_field_holds_only_the_keys_that_parked_messages_would_get() {
 }
 
 #[test]
+fn i13_an_edit_holds_only_the_moved_keys_of_more_than_can_be_parked() {
+    for parked_keys in [0, 2] {
+        let service = KeyedService::new(RequestUnit::Message, 1000);
+        let mut scenario = KeyedScenario::new(&service, 0, 4);
+        scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+        scenario.limits.parked_keys = parked_keys;
+        scenario.set("shard_key", "team");
+        let failing = ["A", "B", "C", "D", "E"].into_iter().enumerate();
+        scenario
+            .source
+            .add(failing.map(|(n, team)| message(n, team)));
+        scenario.source.add([message(10, "X")]);
+        service.fail(|numbers| (numbers[0] < 10).then_some(Answered));
+        scenario.run(async |workflow| {
+            until(workflow, || service.state().accepted == [10]).await;
+            workflow.drain(Duration::from_secs(10)).await;
+        });
+
+        set_steps(&mut scenario, &[r#"if .team == "E" { .team = "Y" }"#]);
+        scenario
+            .source
+            .add([message(20, "Y"), message(21, "X"), message(22, "A")]);
+        let accepted = scenario.run(async |workflow| {
+            until(workflow, || service.state().accepted.contains(&21)).await;
+            sleep(Duration::from_secs(10)).await;
+            assert!(
+                !service
+                    .state()
+                    .accepted
+                    .iter()
+                    .any(|n| [20, 22].contains(n))
+            );
+
+            service.fail(|_| None);
+            until(workflow, || workflow.status().buffered == 0).await;
+        });
+        let place = |n| accepted.iter().position(|it| *it == n).unwrap();
+        assert!(place(4) < place(20) && place(0) < place(22), "{accepted:?}");
+    }
+}
+
+#[test]
+fn i13_a_healthy_message_that_loses_its_key_makes_no_key_wait_for_a_failing_one() {
+    let service = KeyedService::new(RequestUnit::Message, 10_000);
+    let mut scenario = KeyedScenario::new(&service, 0, 4);
+    scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+    scenario.limits.parked_keys = 0;
+    scenario.set_edition(2);
+    let keyed = |n, team| message(n, team).with_key(team);
+    scenario.source.add([keyed(0, "A")]);
+    scenario.source.add((1..1000).map(|n| keyed(n, "B")));
+    service.fail(|_| Some(Answered));
+    scenario.run(async |workflow| {
+        until(workflow, || workflow.status().next == 1000).await;
+        workflow.drain(Duration::from_secs(10)).await;
+    });
+
+    set_steps(&mut scenario, &["if .n == 999 { %key = null }"]);
+    scenario.source.add([keyed(1000, "X")]);
+    service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
+    let accepted = scenario.run(async |workflow| {
+        until(workflow, || service.state().accepted.contains(&1000)).await;
+    });
+    assert_eq!(accepted, Vec::from_iter(1..=1000));
+}
+
+#[test]
 fn i4_a_header_that_a_failing_message_lacks_holds_all_keys_until_it_is_given_up() {
     for edition in [2, 3] {
         let service = KeyedService::new(RequestUnit::Message, 1000);

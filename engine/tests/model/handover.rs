@@ -9,7 +9,7 @@ use std::{
 use async_trait::async_trait;
 use hermod_engine::{
     AcknowledgmentLevel, Engine, OwnerFenced, PositionReplica, Workflow, WorkflowPlan,
-    internal::{BacklogKeys, OtherOwners, SavedOrders, give_orders},
+    internal::{BacklogKeys, EngineLimits, OtherOwners, SavedOrders, give_orders},
 };
 use hermod_sdk::{
     Message, Position,
@@ -113,6 +113,17 @@ pub(super) async fn drain_orphan(
         .unwrap()
 }
 
+/// Returns small limits with room to park all keys, or for some seeds the usual ones with hardly any.
+fn random_limits(seed: u64, rng: &mut StdRng) -> EngineLimits {
+    let mut limits = limits::shrink(rng);
+    limits.parked_keys = 64;
+    if seed % 4 == 1 {
+        limits = EngineLimits::default();
+        limits.parked_keys = rng.random_range(0..2);
+    }
+    limits
+}
+
 fn play(seed: u64) {
     eprintln!("seed {seed}");
     let mut rng = StdRng::seed_from_u64(seed);
@@ -120,8 +131,7 @@ fn play(seed: u64) {
     let service = KeyedService::new(UNITS[rng.random_range(0..2)], KEYS);
     let mut scenario = scenario(&service, edition);
     scenario.plan.sinks[0].delivery.batch.messages = rng.random_range(1..5);
-    scenario.limits = limits::shrink(&mut rng);
-    scenario.limits.parked_keys = 64;
+    scenario.limits = random_limits(seed, &mut rng);
 
     let bad: BTreeSet<usize> = (0..rng.random_range(1..4))
         .map(|_| rng.random_range(1..6))
@@ -385,6 +395,41 @@ fn hand_over(
         ownership.replica = former;
         let next = engines[1].start_owned(scenario.plan.clone(), ownership);
         script(&source, &next.await.unwrap()).await;
+    }));
+}
+
+#[test]
+fn i4_a_former_owner_that_gets_one_lane_repeats_no_key_that_it_has_passed_on() {
+    let service = KeyedService::new(RequestUnit::Batch, 1000);
+    let mut scenario = KeyedScenario::new(&service, 0, 4);
+    scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+    scenario.limits.parked_keys = 0;
+    scenario.set_edition(3);
+    scenario.source.add([keyed(0, "A"), keyed(1, "B")]);
+    service.fail(|numbers| numbers.contains(&0).then_some(Answered));
+
+    let log = open_log(scenario.dir.path());
+    runtime().block_on(with_ticking_clock(async {
+        let engine = limits::engine(&log, scenario.limits);
+        let ownership = MemoryCheckpointStore::default().ownership(1, 1);
+        let first = engine.start_owned(scenario.plan.clone(), ownership);
+        let first = first.await.unwrap();
+        until(&first, || service.state().accepted == [1]).await;
+        first.drain(Duration::from_secs(5)).await;
+        service.state().in_flight.clear();
+
+        let orphan = drain_orphan(&engine, &scenario, &[]).await;
+        sleep(Duration::from_secs(10)).await;
+        assert!(orphan.backlog_keys().await.is_some());
+        stop(&orphan).await;
+        service.state().in_flight.clear();
+        service.state().accepted.clear();
+
+        scenario.set("lanes", 1);
+        service.fail(|_| None);
+        let orphan = drain_orphan(&engine, &scenario, &[]).await;
+        until(&orphan, || orphan.status().buffered == 0).await;
+        assert_eq!(service.state().accepted, [0]);
     }));
 }
 

@@ -98,6 +98,8 @@ fn play(seed: u64) {
     if rng.random_bool(0.5) {
         scenario.limits = limits::shrink(&mut rng);
         scenario.limits.parked_keys = 64;
+    } else if seed % 2 == 1 {
+        scenario.limits.parked_keys = 0;
     }
     let bad = bad_keys(&mut rng, unit);
     let failing: BTreeSet<usize> = (0..50).filter(|n| bad.contains(&(n % KEYS))).collect();

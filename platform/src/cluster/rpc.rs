@@ -94,6 +94,8 @@ pub(crate) enum NodeRuntimeRequest {
     Queue(NodeQueueRequest),
     /// Returns the sinks of an orphaned backlog's drain on the node.
     FormerOwner(NodeFormerOwnerRequest),
+    /// Returns the keys that are left of an orphaned backlog on the node.
+    BacklogKeys { stream: String },
     /// A job request.
     Job(job::NodeJobRequest),
     /// A history query.

@@ -7,7 +7,11 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join_all;
 use hermod_api::platform::extended::ExtendedSinkState;
-use hermod_engine::internal::ServiceEvidence;
+use hermod_engine::{
+    Workflow,
+    internal::{BacklogKeys, ServiceEvidence},
+};
+use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep};
 
 use super::{
@@ -81,12 +85,45 @@ async fn call(
         return sinks(context, &request);
     }
 
+    ask(context, record, NodeRuntimeRequest::FormerOwner(request)).await
+}
+
+/// Returns the keys that are left of a backlog, if its node answers and knows them.
+pub(super) async fn ask_for_keys(
+    context: &PlatformContext,
+    record: &HandoverRecord,
+) -> Option<BacklogKeys> {
+    if record.node == context.node_hex() {
+        return keys(context, &record.stream).await;
+    }
+
+    let stream = record.stream.clone();
+    ask(context, record, NodeRuntimeRequest::BacklogKeys { stream }).await
+}
+
+async fn ask<T: DeserializeOwned>(
+    context: &PlatformContext,
+    record: &HandoverRecord,
+    request: NodeRuntimeRequest,
+) -> Option<T> {
     let peer = peers::find(context, parse_hex(&record.node)?).await?;
-    let response = call_peer(context, &peer, NodeRuntimeRequest::FormerOwner(request)).await;
-    response.unwrap_or_else(|error| {
-        tracing::debug!(workflow = record.workflow, %error, "cannot reach a former owner");
-        None
-    })
+    call_peer(context, &peer, request)
+        .await
+        .unwrap_or_else(|error| {
+            tracing::debug!(workflow = record.workflow, %error, "cannot reach a former owner");
+            None
+        })
+}
+
+fn drain_of(context: &PlatformContext, stream: &str) -> Option<Workflow> {
+    let mut backlogs = context.engine.backlogs().into_iter();
+    let backlog = backlogs.find(|it| it.is_orphaned() && it.stream == stream)?;
+    context.engine.workflow(&backlog.scope)
+}
+
+/// Answers an owner that asks for the keys.
+pub(crate) async fn keys(context: &PlatformContext, stream: &str) -> Option<BacklogKeys> {
+    drain_of(context, stream)?.backlog_keys().await
 }
 
 /// Answers an owner's call.
@@ -94,10 +131,7 @@ pub(crate) fn sinks(
     context: &PlatformContext,
     request: &NodeFormerOwnerRequest,
 ) -> Option<Vec<ExtendedSinkState>> {
-    let mut backlogs = context.engine.backlogs().into_iter();
-    let backlog = backlogs.find(|it| it.is_orphaned() && it.stream == request.stream)?;
-    let drain = context.engine.workflow(&backlog.scope)?;
-
+    let drain = drain_of(context, &request.stream)?;
     for news in &request.sinks {
         // A success from just before an outage must not seem to follow it, however long the call took.
         let age = (news.success_age_ms).map(|ms| Duration::from_millis(ms) + REQUEST_TIMEOUT);

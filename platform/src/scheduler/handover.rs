@@ -6,7 +6,7 @@
 //! the record is written before the first message is accepted, so it also outlasts a crash.
 //!
 //! Once the previous owner knows which keys are left of its backlog, the record has them, and the
-//! next owner delivers all others.
+//! next owner delivers all others. If they are too many for a record, it asks the previous owner.
 //!
 //! If newer messages wait behind dead letters with the same key, the record also stays until the
 //! previous owner has passed its dead letters on.
@@ -29,7 +29,7 @@ use serde_json::{Map, Value, json};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::plans::plans_since;
+use super::{former_owners, plans::plans_since};
 use crate::{
     base::node_id::parse_hex,
     cluster::members::is_member,
@@ -44,11 +44,14 @@ const PREFIX: &str = "handover/";
 const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
+/// I9: the most keys in a record.
+const STORED_KEYS_MAX: usize = 4096;
+
 /// How often an owner looks whether the older backlogs are delivered.
 pub(super) const WAIT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A buffer stream that must be delivered before any newer one of its workflow.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct HandoverRecord {
     pub(super) workflow: String,
     pub(super) stream: String,
@@ -60,9 +63,23 @@ pub(super) struct HandoverRecord {
     passes_on_dead_letters: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) keys: Option<BacklogKeys>,
+    /// Whether the keys are known, but too many to be stored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_more_keys: bool,
     /// The version of the workflow that the node was running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     version: Option<u64>,
+}
+
+impl HandoverRecord {
+    fn with_keys(self, keys: Option<BacklogKeys>) -> Self {
+        let has_more_keys = keys.as_ref().is_some_and(|it| it.count() > STORED_KEYS_MAX);
+        Self {
+            keys: keys.filter(|_| !has_more_keys),
+            has_more_keys,
+            ..self
+        }
+    }
 }
 
 /// Lets a backlog that is being drained wait for the older ones, as a next owner does.
@@ -229,12 +246,15 @@ pub(super) async fn older_keys(
     workflow: &str,
     stream: &str,
 ) -> Option<BacklogKeys> {
-    let mut older = older_backlogs(context, workflow, stream)
-        .await
-        .ok()?
-        .into_iter();
-    let first = older.next()?.keys?;
-    older.try_fold(first, |keys, record| Some(keys.union(&record.keys?)))
+    let mut all: Vec<BacklogKeys> = Vec::new();
+    for record in older_backlogs(context, workflow, stream).await.ok()? {
+        all.push(if record.has_more_keys {
+            former_owners::ask_for_keys(context, &record).await?
+        } else {
+            record.keys?
+        });
+    }
+    all.into_iter().reduce(|keys, more| keys.union(&more))
 }
 
 pub(super) async fn older_backlogs(
@@ -261,11 +281,15 @@ pub(super) async fn record_keys(context: &PlatformContext, drain: &Workflow, str
     let Some((object, record)) = records.find(|(_, record)| record.stream == stream) else {
         return;
     };
-    if record.passes_on_dead_letters || keys.is_none() || record.keys == keys {
+    if record.passes_on_dead_letters || keys.is_none() {
+        return;
+    }
+    let updated = record.clone().with_keys(keys);
+    if updated == record {
         return;
     }
 
-    let document = json!(HandoverRecord { keys, ..record }).to_string();
+    let document = json!(updated).to_string();
     let transaction = StoreTransaction::new().put(
         object.key,
         ObjectPrecondition::Version(object.version),
@@ -407,10 +431,12 @@ async fn update(
             node: context.node_hex(),
             node_name: context.name.clone(),
             passes_on_dead_letters,
-            // A dead letter holds its key too.
-            keys: keys.filter(|_| !passes_on_dead_letters),
+            keys: None,
+            has_more_keys: false,
             version: Some(version),
         };
+        // A dead letter holds its key too.
+        let record = record.with_keys(keys.filter(|_| !passes_on_dead_letters));
         transaction.put(key, ObjectPrecondition::Any, json!(record).to_string())
     } else {
         transaction.delete(key, ObjectPrecondition::Any)

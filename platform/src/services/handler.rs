@@ -72,17 +72,21 @@ impl NodeRequestHandler {
         request: NodeRequest,
     ) -> Result<serde_json::Value, PlatformError> {
         let context = &self.context;
-        let runtime_request = match request {
+        match request {
             NodeRequest::DeadLetters(request) => {
                 let is_owned_elsewhere = context.modifies_foreign_workflow(&request).await;
-                return context
-                    .dead_letters
-                    .handle(request, is_owned_elsewhere)
-                    .await;
+                (context.dead_letters.handle(request, is_owned_elsewhere)).await
             }
-            NodeRequest::Work(runtime_request) => runtime_request,
-        };
-        match runtime_request {
+            NodeRequest::Work(request) => self.handle_runtime_request(request).await,
+        }
+    }
+
+    async fn handle_runtime_request(
+        &self,
+        request: NodeRuntimeRequest,
+    ) -> Result<serde_json::Value, PlatformError> {
+        let context = &self.context;
+        match request {
             NodeRuntimeRequest::Cluster => to_json(&members::local_view(context).await),
             NodeRuntimeRequest::Metrics => to_json(&context.engine.metrics_text()),
             NodeRuntimeRequest::Status { workflow } => to_json(&self.status(&workflow)),
@@ -121,6 +125,9 @@ impl NodeRequestHandler {
                 to_json(&super::queues::call_local(context, call).await)
             }
             NodeRuntimeRequest::FormerOwner(call) => to_json(&former_owners::sinks(context, &call)),
+            NodeRuntimeRequest::BacklogKeys { stream } => {
+                to_json(&former_owners::keys(context, &stream).await)
+            }
             NodeRuntimeRequest::Logs(cursor) => to_json(&self.logs.export(cursor)),
             NodeRuntimeRequest::BufferGroups => to_json(&buffer_groups::local(context).await?),
             NodeRuntimeRequest::HandOverGroups => {

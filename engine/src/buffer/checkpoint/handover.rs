@@ -1,20 +1,15 @@
 //! Lets a next owner deliver the keys that former owners no longer have (I4, I13).
 //!
 //! A former owner knows its keys once a checkpoint has parked all that is left of its backlog. A crash
-//! then repeats no message of another key. A queue knows them sooner.
+//! then repeats no message of another key. The sink may know them sooner.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Checkpointer;
 use crate::{
-    buffer::ownership::{BacklogKeys, PositionReplica},
+    buffer::ownership::{BacklogKeys, PositionReplica, keys_interval},
     plan::KEYLESS,
 };
-
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Fingerprints of the steps and settings that give messages their keys.
 #[derive(Clone)]
@@ -54,7 +49,7 @@ impl Checkpointer {
         for (index, sink) in self.sinks.iter().enumerate() {
             let has_parked_all = last.cursors.get(index) >= Some(&end);
             let parked = last.parked_keys.get(index).filter(|_| has_parked_all);
-            let keys = (parked.cloned().flatten()).or_else(|| self.progress.queue_keys(index));
+            let keys = (parked.cloned().flatten()).or_else(|| self.progress.buffered_keys(index));
             sinks.extend(keys.map(|keys| (sink.to_string(), keys)));
         }
 
@@ -62,6 +57,18 @@ impl Checkpointer {
         is_offered.then(|| BacklogKeys {
             definitions: terms.offered.clone(),
             sinks,
+        })
+    }
+
+    /// Returns whether no checkpoint will leave out what a sink has now settled ahead of its cursor.
+    pub(crate) fn has_room_for_settled(&self, sink: usize) -> bool {
+        let cursor = self.progress.cursors()[sink];
+        self.progress.with_settled(sink, |settled| {
+            let end = settled.ranges().last().map_or(0, |range| range.end);
+            // Each message in between adds at most a byte once it is settled.
+            let growth = settled.unsettled_in(&(cursor..end.max(cursor))) as usize;
+            let register = settled.encode(self.buffer.stream(), self.epoch, cursor, usize::MAX);
+            register.is_none_or(|bytes| bytes.len() + growth <= self.settled_bytes)
         })
     }
 
@@ -77,7 +84,9 @@ impl Checkpointer {
     /// Runs until it is canceled.
     async fn follow_earlier_keys(&self, replica: &dyn PositionReplica) {
         loop {
-            if let Some(earlier) = replica.keys_of_previous_owners(self.buffer.stream()).await
+            let earlier = replica.keys_of_previous_owners(self.buffer.stream()).await;
+            let interval = keys_interval(earlier.as_ref().map_or(0, BacklogKeys::count));
+            if let Some(earlier) = earlier
                 && let Some(terms) = &self.handover
             {
                 for (index, sink) in self.sinks.iter().enumerate() {
@@ -86,7 +95,7 @@ impl Checkpointer {
                     }
                 }
             }
-            tokio::time::sleep(POLL_INTERVAL).await;
+            tokio::time::sleep(interval).await;
         }
     }
 }

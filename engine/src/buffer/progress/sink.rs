@@ -54,7 +54,7 @@ pub(super) struct SinkProgress {
     pub(super) parked_records: u64,
     pub(super) further_parts: u64,
     pub(super) parked_keys: Option<BTreeSet<u64>>,
-    pub(super) queue_keys: Option<BTreeSet<u64>>,
+    pub(super) buffered_keys: Option<BTreeSet<u64>>,
     pub(super) trims: HashMap<StreamId, u64>,
     withheld: VecDeque<ProgressMark>,
     /// The number of parked records of each message from `unlisted_until` on.

@@ -7,8 +7,6 @@
 //! count toward its look-ahead. After a restart, each attempt waits until its record is read again.
 
 mod attempts;
-mod edits;
-mod handover;
 mod journal;
 mod receipt;
 mod receiving;
@@ -19,17 +17,15 @@ use std::{collections::VecDeque, mem, time::Duration};
 use hermod_sdk::internal::{MemoryBudget, QueueSettings};
 use tokio::{
     sync::mpsc,
-    task::JoinError,
     time::{Instant, sleep_until},
 };
 
 use self::{
-    attempts::AttemptTable, edits::EditComparison, handover::HandoverTimer, journal::QueueJournal,
-    receipt::ReceiptIssuer, receiving::WaitingPoll,
+    attempts::AttemptTable, journal::QueueJournal, receipt::ReceiptIssuer, receiving::WaitingPoll,
 };
 use super::{
-    KeyedDelivery, feed::FeedRequests, is_stop, parking::HANDOVER_KEYS_MAX, queues::QueueBlockage,
-    record::KEYLESS, status::EDIT_WAIT,
+    KeyedDelivery, comparison::EditComparison, feed::FeedRequests, handover::HandoverKeys, is_stop,
+    queues::QueueBlockage, record::KEYLESS, scheduler::HANDOVER_PATIENCE, status::EDIT_WAIT,
 };
 use crate::{
     buffer::WorkflowBuffer,
@@ -61,7 +57,7 @@ pub(super) struct ConsumerQueue {
     /// Repeats take turns with first attempts, so that neither can starve the other.
     prefers_repeat: bool,
     edit: EditComparison,
-    handover: HandoverTimer,
+    handover: HandoverKeys,
     /// When to look for attempts whose records will never be read.
     sweep_at: Instant,
     deleted_at: Instant,
@@ -88,7 +84,7 @@ impl ConsumerQueue {
             polls: VecDeque::new(),
             prefers_repeat: true,
             edit: EditComparison::default(),
-            handover: HandoverTimer::default(),
+            handover: HandoverKeys::default(),
             sweep_at: now,
             deleted_at: now,
             has_failed: false,
@@ -187,6 +183,24 @@ impl ConsumerQueue {
                     ))));
                 }
             }
+        }
+    }
+
+    fn publish_keys(&mut self, now: Instant) {
+        // Editions 1 and 2 first wait with all keys.
+        let patience = if self.keyed.setup.isolates_keys {
+            Duration::ZERO
+        } else {
+            HANDOVER_PATIENCE
+        };
+        let keys = self
+            .handover
+            .find(&self.keyed, &mut self.edit, patience, now);
+
+        let is_stored = self.journal.has_stored_all() && !self.keyed.window.has_changes();
+        if let Some(keys) = keys.filter(|_| is_stored) {
+            let delivery = &self.keyed.delivery;
+            delivery.progress.set_buffered_keys(delivery.index, keys);
         }
     }
 
@@ -292,12 +306,12 @@ impl ConsumerQueue {
                 self.attempts.len()
             ));
         }
-        if self.keyed.delivery.healing.is_orphan && queues.keys() > HANDOVER_KEYS_MAX {
-            return Some(format!(
-                "{} keys have undeleted messages, and the next owner waits with all keys until at most \
-                 {HANDOVER_KEYS_MAX} have",
-                queues.keys()
-            ));
+        if queues.is_out_of_spare_memory() {
+            return Some(
+                "messages that cannot be loaded again have used up their share of the memory, so later keys wait \
+                 until some are deleted"
+                    .to_owned(),
+            );
         }
         // Compaction frees the buffer without parking, but only parking frees the look-ahead.
         let refusal = self.keyed.parking.refusal();
@@ -333,8 +347,4 @@ impl ConsumerQueue {
         }
         queues.waiting(KEYLESS).filter(|records| !records.is_empty()).map(|_| "messages without a key are handed out one at a time. Set `shard_key`, or `ordered: false` to give up all order".to_owned())
     }
-}
-
-fn task_died(error: &JoinError) -> StopReason {
-    StopReason::failed(format!("a task of a queue died: {error}"))
 }

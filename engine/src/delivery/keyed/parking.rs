@@ -55,9 +55,6 @@ const ONE_RECORD: LogReadLimit = LogReadLimit {
 /// The share of the quota from which a source's next batch may not fit.
 const FULL_QUOTA_SHARE: f64 = 0.9;
 
-/// I9: a next owner holds all keys if more than these are left.
-pub(super) const HANDOVER_KEYS_MAX: usize = 4096;
-
 pub(super) struct KeyParking {
     delivery: Arc<SinkDelivery>,
     issuer: Arc<TicketIssuer>,
@@ -189,13 +186,9 @@ impl KeyParking {
         if self.delivery.ordering.lanes == LaneKey::Unordered {
             return Some([BARRIERS].into());
         }
-        if queues.keys() > HANDOVER_KEYS_MAX {
-            return None;
-        }
 
         let moved = (self.moves.new_keys()).chain(self.buffered_moves.holds().keys().copied());
-        let keys: BTreeSet<u64> = queues.all_keys().chain(moved).collect();
-        (keys.len() <= HANDOVER_KEYS_MAX).then_some(keys)
+        Some(queues.all_keys().chain(moved).collect())
     }
 
     /// Sets whether to park nothing, because the new steps are being tried on those messages already.

@@ -274,6 +274,10 @@ impl KeyedQueues {
         self.held_keys > 0
     }
 
+    pub(super) fn is_held(&self, key: u64) -> bool {
+        self.queues.get(&key).is_some_and(KeyQueue::is_held)
+    }
+
     pub(super) fn has_key(&self, key: u64) -> bool {
         self.queues.contains_key(&key)
     }
@@ -491,6 +495,10 @@ impl KeyedQueues {
             let is_full = self.unparked.reaches(self.unparked_max) || self.is_cache_full();
             (is_full && next.id.part == 0).then_some(QueueBlockage::Capacity)
         }
+    }
+
+    pub(super) fn is_out_of_spare_memory(&self) -> bool {
+        (1..=self.pinned.bytes).contains(&self.spare_bytes)
     }
 
     fn is_cache_full(&self) -> bool {

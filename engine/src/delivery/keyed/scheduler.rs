@@ -6,7 +6,12 @@ mod retries;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, HashSet},
+    mem,
+    sync::Arc,
+    time::Duration,
+};
 
 use tokio::time::Instant;
 
@@ -33,6 +38,8 @@ const SPREAD: usize = 4;
 
 /// How long messages that cannot be sent may stay in memory, where that matters.
 const CACHE_PATIENCE: Duration = Duration::from_secs(1);
+
+const STUCK_AFTER: Duration = Duration::from_secs(1);
 
 /// How long a next owner waits with all keys for a failing one that is never given up.
 pub(super) const HANDOVER_PATIENCE: Duration = Duration::from_hours(1);
@@ -167,6 +174,32 @@ impl KeyScheduler {
     /// Returns whether nothing has succeeded for as long as one message may fail.
     pub(super) fn is_overdue(&self, now: Instant) -> bool {
         self.failing_for(now) >= self.options.dead_letter_after.unwrap_or(HANDOVER_PATIENCE)
+    }
+
+    /// Returns whether a key is held, or has been failing for a while although there is a connection.
+    pub(super) fn has_stuck_key(&self, now: Instant) -> bool {
+        let is_connected = self.last_failure != Some(FailureClass::Unreachable);
+        self.queues.has_held_key() || (is_connected && self.failing_keys(now).next().is_some())
+    }
+
+    /// Returns whether one of some keys is held, or has been failing for a while.
+    pub(super) fn is_any_stuck(&self, keys: &HashSet<u64>, now: Instant) -> bool {
+        keys.iter().any(|key| self.queues.is_held(*key))
+            || (!keys.is_empty() && self.failing_keys(now).any(|key| keys.contains(&key)))
+    }
+
+    fn failing_keys(&self, now: Instant) -> impl Iterator<Item = u64> {
+        (self.retries.values())
+            .filter(move |request| now - request.created >= STUCK_AFTER)
+            .flat_map(|request| &request.records)
+            .map(|record| record.ticket.key)
+    }
+
+    /// Returns the tickets of the records that have been admitted, and are not in flight.
+    pub(super) fn tickets(&self) -> impl Iterator<Item = &RecordTicket> {
+        let retried = self.retries.values().flat_map(|request| &request.records);
+        let abandoned = self.abandoned.iter().flat_map(|batch| &batch.records);
+        (self.queues.tickets()).chain(retried.chain(abandoned).map(|record| &record.ticket))
     }
 
     pub(super) fn take_abandoned(&mut self) -> Vec<AbandonedRecords> {

@@ -147,7 +147,13 @@ impl KeyedStatus {
         self.failing.insert(first.ticket.id, failing);
     }
 
-    pub(super) fn publish(&mut self, scheduler: &KeyScheduler, parking: &KeyParking, now: Instant) {
+    pub(super) fn publish(
+        &mut self,
+        scheduler: &KeyScheduler,
+        parking: &KeyParking,
+        is_comparing: bool,
+        now: Instant,
+    ) {
         let delivery = &self.delivery;
         let pool = scheduler.pool();
         let oldest = self.failing.values().next();
@@ -164,7 +170,7 @@ impl KeyedStatus {
         let bottleneck = match oldest {
             _ if delivery.flow.is_paused() => None,
             _ if pool.is_down() && parking.keys() == 0 => None,
-            _ if parking.has_tasks() => Some(EDIT_WAIT.to_owned()),
+            _ if is_comparing => Some(EDIT_WAIT.to_owned()),
             Some(FailingRequest {
                 key: Some(key),
                 is_batch,

@@ -151,6 +151,9 @@ pub fn plan_edit(engine: &Engine, edit: ProposedEdit<'_>) -> Result<EditPlan, St
         request: edit.request,
         wants_new_steps: orders.backlog_update > state.graphs.backlog_update,
         is_running: running.is_some(),
+        hides_keys: running
+            .as_ref()
+            .is_some_and(|running| !running.can_rekey_with(&plan.options.key_settings)),
         slow_step: running.as_ref().and_then(Workflow::slow_step),
         remote_dead_letters: remote
             .and_then(Workflow::dead_letters)

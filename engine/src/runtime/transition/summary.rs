@@ -3,7 +3,10 @@
 use hermod_model::resources::{ActionEffect, BacklogEffect, EditPlan, EditRequest, RemovedSink};
 
 use super::{BacklogFate, BacklogState, SinkRemoval, Transition};
-use crate::{graph::stateful_kind, plan::ExecutionPlan};
+use crate::{
+    graph::stateful_kind,
+    plan::{ExecutionPlan, LaneKey},
+};
 
 const STATE_WARNING: &str =
     " A message that a stateful step has already taken gets only the new steps after that one.";
@@ -17,6 +20,8 @@ pub(crate) struct EditCircumstances<'a> {
     /// Whether this or an earlier request, which has yet to run, gives the backlog the new steps.
     pub(crate) wants_new_steps: bool,
     pub(crate) is_running: bool,
+    /// Whether the keys that the version would give the waiting messages cannot be computed.
+    pub(crate) hides_keys: bool,
     /// The step that messages are waiting for.
     pub(crate) slow_step: Option<String>,
     /// The open dead letters of a remote buffer, which do not move to another.
@@ -55,6 +60,18 @@ impl Transition {
             )));
         }
 
+        // I13: earlier editions have accepted such an edit, and a rollback must always be possible.
+        let mut hidden_keys = hidden_keys(edit);
+        let is_accepted = !edit.plan.options.isolates_keys || edit.request.is_rollback;
+        if let Some(wait) = hidden_keys.take_if(|_| is_accepted) {
+            effects.push(ActionEffect::of_workflow(format!("The {wait}.")));
+        }
+        let hidden_keys = hidden_keys.map(|wait| {
+            format!(
+                "the {wait}. Let them be delivered first, or stop the workflow to save it anyway"
+            )
+        });
+
         let is_open =
             |removal: &&SinkRemoval| removal.messages > 0 && removal.fate != BacklogFate::Delivered;
         let removed_sinks = self
@@ -71,6 +88,7 @@ impl Transition {
             refusal: self
                 .invalid_successor(edit)
                 .or(obstacle)
+                .or(hidden_keys)
                 .or_else(|| self.obstacle_to_steps(edit)),
             effects,
             removed_sinks: removed_sinks.collect(),
@@ -199,6 +217,23 @@ impl Transition {
             message,
         })
     }
+}
+
+/// Describes the wait of all keys for a backlog whose new keys are unknown (I4).
+fn hidden_keys(edit: &EditCircumstances<'_>) -> Option<String> {
+    edit.plan.sinks.iter().find_map(|sink| {
+        let backlog = edit.state.sinks.get(&sink.id)?;
+        let is_held = edit.hides_keys
+            && backlog.waiting > 0
+            && !backlog.keeps_up
+            && edit.plan.ordering_key(sink).lanes == LaneKey::Key;
+        is_held.then(|| {
+            format!(
+                "messages that wait for `{}` lack the source's new key, so all keys would wait for them",
+                sink.id
+            )
+        })
+    })
 }
 
 fn describe(removal: &SinkRemoval) -> Option<ActionEffect> {

@@ -202,3 +202,35 @@ fn raising_an_edition_keeps_what_is_shared_and_allows_its_limits() {
     fixture.ok(&["apply", "-f", "a.json", "b.json"]);
     assert_eq!(fixture.json(&["sink", "show", "crm"])["lanes"], 64);
 }
+
+#[test]
+fn i13_a_key_that_the_backlog_lacks_is_refused_while_the_workflow_runs() {
+    let fixture = ClientFixture::signed_in();
+    let write = |setting: &str, name: &str| {
+        let mut document = workflow("orders", &json!({"crm": down()}));
+        document["source"][setting] = name.into();
+        document["source"]["include_headers"] = json!(["x-shop"]);
+        fixture.write("w.json", &document);
+    };
+    let apply = ["apply", "-f", "w.json"];
+    write("key_field", "id");
+    fixture.ok(&["apply", "-f", "w.json", "--start"]);
+    fixture.push("orders", r#"{"id": 1}"#);
+    wait_for("the outage to show", || {
+        let status = fixture.json(&["workflow", "status", "orders"]).to_string();
+        status.contains("\"blocked\"")
+    });
+
+    write("key_header", "x-shop");
+    let preview = fixture.run(&["apply", "-f", "w.json", "--dry-run"]);
+    assert!(!crate::process::text(&preview.stderr).contains("all keys"));
+
+    write("key_header", "x-customer");
+    let refused = fixture.fails(1, &apply);
+    assert!(refused.contains("all keys would wait"), "{refused}");
+
+    fixture.ok(&["workflow", "stop", "orders"]);
+    wait_for("the edit to be accepted", || {
+        fixture.run(&apply).status.success()
+    });
+}

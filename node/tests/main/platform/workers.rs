@@ -218,6 +218,55 @@ fn i4_queue_of_remote_workers_serves_the_previous_owner_first() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
+fn i13_a_next_owner_asks_for_more_keys_than_the_store_takes() {
+    let directory = tempfile::tempdir().unwrap();
+    let platform = TestPlatform::start(directory.path(), &["--mode=api"]);
+    let address = platform.node.address;
+    let _first = start_worker(directory.path(), "w1", &url(address), &[]);
+    let mut workflow = queue::workflow();
+    workflow["edition"] = 3.into();
+    workflow["buffer"] = json!({"type": "file"});
+    platform.call("POST", "/api/workflows/import", &workflow);
+    platform.call("POST", "/api/workflows/orders/start", &json!({}));
+    wait_for("an owner", || owner(&platform));
+    std::thread::scope(|scope| {
+        for first in 0..20 {
+            scope.spawn(move || {
+                for n in (first..4200).step_by(20) {
+                    post_until_accepted(address, &json!({"customer": n}).to_string());
+                }
+            });
+        }
+    });
+    let receive = || {
+        let options =
+            json!({"MaxNumberOfMessages": 500, "VisibilityTimeout": 3600, "WaitTimeSeconds": 1});
+        let response = queue::call_at(address, "/", queue::SECRET, "ReceiveMessage", options);
+        response.json()["Messages"]
+            .as_array()
+            .cloned()
+            .unwrap_or_default()
+    };
+    let postponed = std::cell::Cell::new(0);
+    wait_for("all to be postponed", || {
+        postponed.set(postponed.get() + receive().len());
+        postponed.get() == 4200
+    });
+
+    let _second = start_worker(directory.path(), "w2", &url(address), &[]);
+    platform.call("POST", "/api/workers/w1/drain", &json!({}));
+    wait_for("the next owner", || {
+        owner(&platform).filter(|owner| owner == "w2")
+    });
+    post_until_accepted(address, r#"{"customer":4199}"#);
+    post_until_accepted(address, r#"{"customer":"new"}"#);
+    let passed = wait_for("a new key", || Some(receive()).filter(|it| !it.is_empty()));
+    assert_eq!(passed.len(), 1, "{passed:?}");
+    assert_eq!(passed[0]["Body"], r#"{"customer":"new"}"#);
+}
+
+#[test]
 fn i13_a_failing_key_is_given_up_after_a_handover_between_remote_workers() {
     let service = MockHttpServer::start_with(|request| {
         let is_bad = request.text().contains("bad");

@@ -51,7 +51,9 @@ struct HandoverWait {
 impl HandoverWait {
     fn explain(&self, sink: &mut ExtendedSinkState) {
         let node = &self.older.node_name;
-        let extent = self.older.keys.as_ref().map_or("", |_| " of some keys");
+        let tells_keys = self.older.has_more_keys && !self.sinks.is_empty();
+        let knows_keys = self.older.keys.is_some() || tells_keys;
+        let extent = if knows_keys { " of some keys" } else { "" };
         let former = self.sinks.iter().find(|former| former.id == sink.id);
         let failure = former.and_then(|former| former.trouble.as_ref());
         let cause = match (former, failure) {

@@ -14,7 +14,7 @@ use hermod_sdk::fingerprint;
 use hermod_wal::{AppendError, Batch, Seq};
 use tokio::{task::JoinSet, time::Instant};
 
-use super::{attempts::AttemptTable, task_died};
+use super::{super::task_died, attempts::AttemptTable};
 use crate::{
     buffer::{
         WorkflowBuffer,

@@ -1,4 +1,4 @@
-//! Keeps the messages in a queue's buffer ahead of the later ones to which an edit has given their keys (I4).
+//! Keeps the messages in the buffer ahead of the later ones to which an edit has given their keys (I4).
 //!
 //! Such a later message must not be parked, because a restart would load it before the earlier one is read.
 

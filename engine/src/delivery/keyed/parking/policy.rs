@@ -63,9 +63,9 @@ impl Pressure {
 
     /// Returns the keys to park, beginning with the longest queue.
     pub(super) fn choose(&self, loads: impl FnOnce() -> Vec<KeyLoad>) -> Vec<u64> {
-        // Trying each key would take long, and a next owner or the next version is waiting with all of its own.
-        let is_awaited = self.is_handing_over || self.blockage == Some(QueueBlockage::Edit);
-        if is_awaited && self.is_down && self.last_failure == Some(FailureClass::Refused) {
+        // Trying each key would take long, and a next owner is waiting with all of its own.
+        if self.is_handing_over && self.is_down && self.last_failure == Some(FailureClass::Refused)
+        {
             return loads().into_iter().map(|load| load.key).collect();
         }
 

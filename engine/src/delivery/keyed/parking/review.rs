@@ -110,7 +110,9 @@ impl KeyParking {
             Box::pin(self.park(keys, &mut subjects)).await?;
         }
         if subjects.is_handing_over {
-            let keys = self.keys_left(subjects.scheduler.queues());
+            let queues = subjects.scheduler.queues();
+            let may_park_all = queues.keys() <= self.keys_max.max(self.keys());
+            let keys = may_park_all.then(|| self.keys_left(queues)).flatten();
             (self.delivery.progress).set_parked_keys(self.delivery.index, keys);
         }
 

@@ -1,6 +1,6 @@
 //! Lets the messages after an edit pass those before it, except for the keys that it moves (I4).
 //!
-//! Otherwise the earlier ones must first be settled or parked, and consumers can hold far more keys
+//! Otherwise the earlier ones must first be settled or parked, and far more keys can fail or be postponed
 //! than a sink can park. So the new steps are rehearsed on them, in a task, because lookups can hang.
 
 use std::{
@@ -17,7 +17,9 @@ use crate::{
     buffer::BufferEntry,
     delivery::{
         SinkDelivery,
-        keyed::{KeyedDelivery, edits::EditRehearsal, parking::BufferedMove, record::BARRIERS},
+        keyed::{
+            KeyedDelivery, edits::EditRehearsal, parking::BufferedMove, record::BARRIERS, task_died,
+        },
         reload::read_inputs,
     },
     primitives::stop::StopReason,
@@ -39,8 +41,8 @@ pub(super) struct EditComparison {
     /// once the result is known.
     remaining: Option<VecDeque<(u64, Vec<u64>)>>,
     moves: Vec<BufferedMove>,
-    /// The messages that must now precede those of all keys.
-    barriers: Vec<u64>,
+    /// The messages that must now precede those of all keys, with the keys of their records.
+    barriers: Vec<(u64, Vec<u64>)>,
     /// How often the size of a chunk is halved, because the steps are slow.
     halvings: u32,
     /// Whether the versions after the last message are compared too, for a next owner.
@@ -59,6 +61,17 @@ impl EditComparison {
     /// Returns whether the new steps are being tried, rather than some deletes awaited.
     pub(super) fn is_running(&self) -> bool {
         !self.rehearsal.is_empty()
+    }
+
+    /// Returns whether it has begun with a version, or is to go on to later ones.
+    pub(super) fn is_active(&self) -> bool {
+        self.version.is_some() || self.includes_later
+    }
+
+    /// Returns the keys of the messages that must now precede those of all keys.
+    pub(super) fn barrier_keys(&self) -> HashSet<u64> {
+        let keys = self.barriers.iter().flat_map(|(_, keys)| keys);
+        keys.copied().collect()
     }
 
     /// Goes on to the versions that a next owner may run. Returns whether all have been compared.
@@ -86,7 +99,7 @@ impl EditComparison {
             };
 
             let is_unsettled = |seq: &u64| keyed.window.digest(*seq).is_some();
-            while self.barriers.pop_if(|seq| !is_unsettled(seq)).is_some() {}
+            self.barriers.retain(|(seq, _)| is_unsettled(seq));
             if !self.rehearsal.is_empty() || !self.barriers.is_empty() {
                 return Ok(());
             }
@@ -115,7 +128,7 @@ impl EditComparison {
     /// No result is lost if the future is dropped.
     pub(super) async fn next(&mut self) -> Option<Result<Option<RehearsedChunk>, StopReason>> {
         let joined = self.rehearsal.join_next().await?;
-        Some(joined.unwrap_or_else(|error| Err(super::task_died(&error))))
+        Some(joined.unwrap_or_else(|error| Err(task_died(&error))))
     }
 
     /// Notes which messages of a chunk the new steps give other keys.
@@ -142,7 +155,7 @@ impl EditComparison {
 
             let lacks_key = outputs.iter().any(|it| delivery.ordering.is_missing(it));
             if lacks_key || is_barrier || chunk.rehearsal.unknown.contains(&seq) {
-                self.barriers.push(seq);
+                self.barriers.push((seq, old_keys));
             } else if !new_keys.is_empty() {
                 self.moves.push(BufferedMove {
                     seq,
@@ -198,11 +211,9 @@ fn next_version(keyed: &KeyedDelivery) -> Option<u64> {
 
 /// Returns the unsettled messages before a version, or `None` if they cannot be compared.
 fn earlier_messages(keyed: &mut KeyedDelivery, from: u64) -> Option<VecDeque<(u64, Vec<u64>)>> {
-    let held = keyed.scheduler.retries().flat_map(|it| &it.records);
-    let mut keys: BTreeMap<RecordId, u64> = held.map(|it| (it.ticket.id, it.ticket.key)).collect();
-    let abandoned = keyed.tasks.in_flight().flat_map(|task| &task.records);
-    let others = (keyed.scheduler.queues().tickets()).chain(abandoned.map(|it| &it.ticket));
-    keys.extend(others.map(|ticket| (ticket.id, ticket.key)));
+    let in_flight = keyed.tasks.in_flight().flat_map(|task| &task.records);
+    let tickets = (keyed.scheduler.tickets()).chain(in_flight.map(|record| &record.ticket));
+    let keys: BTreeMap<RecordId, u64> = tickets.map(|ticket| (ticket.id, ticket.key)).collect();
 
     (keyed.window.messages())
         .take_while(|(seq, _)| *seq < from)
