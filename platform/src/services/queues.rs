@@ -4,7 +4,7 @@
 mod directory;
 mod idle_polls;
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{net::IpAddr, num::NonZeroU64, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_api::{
@@ -99,7 +99,7 @@ impl QueueRouter {
         directory
     }
 
-    /// Returns the buffers that have a queue's messages, oldest first (I4).
+    /// Returns the buffers that have a queue's messages, oldest first.
     async fn holders(&self, queue: &str) -> Result<Vec<QueueHolder>, QueueError> {
         let context = &self.context;
         let endpoint = WorkflowEndpoint::Queue(queue.to_owned());
@@ -204,7 +204,9 @@ impl QueueRouter {
             .await
     }
 
-    /// Returns the messages of the first buffer that has any, without waiting.
+    /// Returns the messages of one buffer that has any, without waiting.
+    ///
+    /// I13: each buffer gets its turns to be asked first. I4: a newer one holds the older ones' keys by itself.
     async fn ask_each(
         &self,
         holders: &[QueueHolder],
@@ -212,8 +214,12 @@ impl QueueRouter {
         mut options: ReceiveOptions,
     ) -> QueueResult {
         options.wait = Duration::ZERO;
+        // A repeated receive must find the buffer that has answered it.
+        let turn: u64 = options.attempt.map_or_else(rand::random, NonZeroU64::get);
+        let (earlier, later) = holders.split_at((turn % holders.len() as u64) as usize);
+
         let mut outcome = Err(QueueError::Unavailable);
-        for holder in holders {
+        for holder in later.iter().chain(earlier) {
             let result = self
                 .call_holder(holder, queue, QueueRequest::Receive(options))
                 .await;
