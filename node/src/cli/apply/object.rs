@@ -223,7 +223,7 @@ impl ApplyObject<'_> {
         let mut start_error = None;
         let mut backlog = None;
         if !arguments.dry_run {
-            let is_edit = self.kind == ApplyObjectKind::Workflow && existing.is_some();
+            let is_edit = existing.is_some();
             if let Some(request) = self.save_request(client, arguments, effect, existing, versions)
             {
                 let request = request.header_if(DEFINED_HEADER, owned.header_for(self));
