@@ -371,6 +371,28 @@ fn i13_healthy_keys_pass_a_long_run_of_failing_ones_before_it_has_been_tried() {
 }
 
 #[test]
+fn i13_keys_that_have_succeeded_go_on_amid_a_run_of_failing_ones() {
+    let service = KeyedService::new(RequestUnit::Message, 10_000);
+    let scenario = KeyedScenario::new(&service, 0, 16);
+    let message = |n: usize| {
+        let key = if n.is_multiple_of(100) { 0 } else { n };
+        super::edits::message(n, "").with_key(key.to_string())
+    };
+    scenario.source.add([message(0)]);
+    service.fail(|numbers| (numbers[0] % 100 != 0).then_some(Answered));
+
+    scenario.run(async |workflow| {
+        until(workflow, || service.state().accepted == [0]).await;
+        scenario.source.add((1..1000).map(message));
+        let started = tokio::time::Instant::now();
+        until(workflow, || service.state().accepted.len() == 10).await;
+        // In simulated time.
+        let elapsed = started.elapsed();
+        assert!(elapsed < Duration::from_secs(10), "{elapsed:?}");
+    });
+}
+
+#[test]
 fn i14_message_expires_after_the_others_have_ceased() {
     let service = KeyedService::new(RequestUnit::Message, 20);
     let mut scenario = KeyedScenario::new(&service, 200, 4);

@@ -53,6 +53,15 @@ pub(super) struct RequestSize {
     pub(super) keys: usize,
 }
 
+/// Which of the ready keys a request takes.
+#[derive(Clone, Copy)]
+pub(super) enum KeyChoice<'a> {
+    /// Those after a fraction of them: with 0 it begins with the oldest, and with 1 with the newest.
+    After(f64),
+    /// Only these, in this order.
+    Among(&'a VecDeque<u64>),
+}
+
 struct KeyQueue {
     waiting: VecDeque<QueuedRecord>,
     /// How many of the key's records are in a request.
@@ -325,12 +334,11 @@ impl KeyedQueues {
         self.admit();
     }
 
-    /// Takes the records for a request, in log order. It passes over a fraction of the ready keys:
-    /// with 0 it begins with the oldest, and with 1 with the newest.
+    /// Takes the records for a request, in log order.
     pub(super) fn take(
         &mut self,
         size: RequestSize,
-        passed_over: f64,
+        choice: KeyChoice<'_>,
         is_blamed: impl Fn(u64) -> bool,
     ) -> Vec<QueuedRecord> {
         let goes_alone = |record: &QueuedRecord| {
@@ -343,8 +351,7 @@ impl KeyedQueues {
         let mut conflicts = HashSet::new();
 
         for _ in 0..size.keys.min(size.messages) {
-            let index = (self.ready.len().saturating_sub(1) as f64 * passed_over) as usize;
-            let Some(&key) = self.ready.values().nth(index) else {
+            let Some(key) = self.choose(choice) else {
                 break;
             };
 
@@ -373,6 +380,17 @@ impl KeyedQueues {
 
         records.sort_unstable_by_key(|record| record.ticket.id);
         records
+    }
+
+    pub(super) fn choose(&self, choice: KeyChoice<'_>) -> Option<u64> {
+        match choice {
+            KeyChoice::After(fraction) => {
+                let index = (self.ready.len().saturating_sub(1) as f64 * fraction) as usize;
+                self.ready.values().nth(index).copied()
+            }
+            KeyChoice::Among(keys) => (keys.iter().copied())
+                .find(|key| self.queues.get(key).and_then(KeyQueue::ready_id).is_some()),
+        }
     }
 
     /// Returns the oldest ready key whose first record is not before the given one, with that record.

@@ -2,6 +2,7 @@
 
 mod blame;
 mod hidden;
+mod probes;
 mod retries;
 #[cfg(test)]
 mod tests;
@@ -16,7 +17,7 @@ use std::{
 use tokio::time::Instant;
 
 use super::{
-    queues::{KeyedQueues, RequestSize},
+    queues::{KeyChoice, KeyedQueues, RequestSize},
     record::{QueuedRecord, RecordTicket, Trouble},
     request::{AbandonedRecords, KeyedRequest},
 };
@@ -31,6 +32,7 @@ use crate::{
     storage::{failure_clocks::FailureClocks, settled::RecordId},
 };
 use blame::KeyBlame;
+use probes::KeyProbes;
 
 /// The waiting keys are spread over this many batches, so that a few are in flight even without a
 /// backlog. Their success is what tells one failing batch from an outage.
@@ -86,6 +88,8 @@ pub(super) struct KeyScheduler {
     exhausted: Option<(u32, Instant)>,
     /// The requests in flight that are known to fail while others succeed.
     suspects_in_flight: usize,
+    /// Whether the latest request to start was known to fail.
+    follows_known_failure: bool,
     /// How many keys were taken out of refused batches since the last success.
     trial_keys: u32,
     /// The class of the latest failure, if nothing has succeeded since.
@@ -103,8 +107,7 @@ pub(super) struct KeyScheduler {
     is_owner_in_doubt: bool,
     /// The number of successes when a message last gave way to a barrier.
     yielded_after: Option<u64>,
-    /// How many new requests have probed an outage.
-    probes: u32,
+    probes: KeyProbes,
     /// Whether new requests go on as probes do, because the oldest untried keys may all be failing (I13).
     is_passing_failures: bool,
     attempts: u64,
@@ -127,6 +130,7 @@ impl KeyScheduler {
             abandoned: Vec::new(),
             exhausted: None,
             suspects_in_flight: 0,
+            follows_known_failure: false,
             trial_keys: 0,
             last_failure: None,
             blame: KeyBlame::resume(&clocks.keys),
@@ -136,7 +140,7 @@ impl KeyScheduler {
             owners_success: None,
             is_owner_in_doubt: false,
             yielded_after: None,
-            probes: 0,
+            probes: KeyProbes::default(),
             is_passing_failures: false,
             attempts: 0,
             created: now,
@@ -224,6 +228,9 @@ impl KeyScheduler {
     ) {
         self.queues.settle(ticket, was_parked);
         self.clocks.remove(&ticket.id);
+        if is_delivered {
+            self.probes.record_delivered(ticket.key);
+        }
         self.blame
             .record_settled(ticket.key, is_delivered, self.options.isolates_keys);
         self.note_if_idle(ticket.key, now);
@@ -284,8 +291,9 @@ impl KeyScheduler {
         let first_at = self.next_first_at(expects_more);
         let is_first_due = first_at.is_some_and(|due| due <= now);
 
-        // I13: messages that hang must leave slots for the others.
-        let must_yield = is_first_due && self.suspects_in_flight * 2 >= self.pool.limit();
+        // I13: messages that hang must leave slots for the others, and those that keep failing turns.
+        let must_yield = is_first_due
+            && (self.suspects_in_flight * 2 >= self.pool.limit() || self.follows_known_failure);
         let (kind, mut request) = if retry_at.is_some_and(|due| due <= now)
             && !must_yield
             && let Some((_, request)) = self.retries.pop_first()
@@ -298,6 +306,8 @@ impl KeyScheduler {
         };
 
         self.suspects_in_flight += usize::from(request.history.failures_among_successes() > 0);
+        self.follows_known_failure =
+            kind == AttemptKind::Retry && request.history.is_known_to_fail();
         self.attempts += 1;
         request.serial = self.attempts;
         let share = self.pool.start(kind, request.records.len(), now);
@@ -416,26 +426,15 @@ impl KeyScheduler {
         };
 
         self.is_passing_failures |= self.pool.is_down();
-        let passed_over = if self.is_passing_failures {
-            self.next_probe()
+        let choice = if self.is_passing_failures {
+            self.probes.next(&self.queues)
         } else {
-            0.0
+            KeyChoice::After(0.0)
         };
         let records = self
             .queues
-            .take(size, passed_over, |key| self.blame.is_blamed(key));
+            .take(size, choice, |key| self.blame.is_blamed(key));
         self.request_for(records, now)
-    }
-
-    /// Returns where among the ready keys to probe, from 0 to 1. A run of bad messages looks like an
-    /// outage, so probes take turns between both ends and points that are spread over the middle.
-    fn next_probe(&mut self) -> f64 {
-        self.probes = self.probes.wrapping_add(1);
-        match self.probes % 3 {
-            1 => 1.0,
-            2 => 0.0,
-            _ => f64::from((self.probes / 3).reverse_bits()) / f64::from(u32::MAX),
-        }
     }
 
     fn request_for(&self, records: Vec<QueuedRecord>, now: Instant) -> KeyedRequest {

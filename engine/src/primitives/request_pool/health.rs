@@ -59,7 +59,7 @@ impl RetryHistory {
     }
 
     /// Returns whether a further failure is no sign of an outage.
-    pub(super) fn is_known_to_fail(&self) -> bool {
+    pub(crate) fn is_known_to_fail(&self) -> bool {
         self.failures_among_successes > 0 || self.has_blamed_key
     }
 

@@ -26,7 +26,7 @@ fn queues_of(keys: &[u64]) -> KeyedQueues {
 }
 
 fn take(queues: &mut KeyedQueues, size: RequestSize) -> Vec<u64> {
-    let records = queues.take(size, 0.0, |_| false);
+    let records = queues.take(size, KeyChoice::After(0.0), |_| false);
     records.iter().map(|record| record.ticket.id.seq).collect()
 }
 
