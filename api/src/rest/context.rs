@@ -4,14 +4,16 @@ use std::{
     net::SocketAddr,
     ops::Deref,
     sync::{Arc, LazyLock, OnceLock},
+    time::Duration,
 };
 
+use hermod_model::resources::{EditPlan, EditRequest};
 use hermod_storage::{
     ObjectKind, Revision,
     registry::{AuditAction, MetadataRegistry, RegistryEntity, RegistryError},
 };
 use serde_json::Value;
-use tokio::sync::Semaphore;
+use tokio::{sync::Semaphore, time::timeout};
 
 use super::{
     cors::{AllowedOrigins, HstsOptions},
@@ -26,6 +28,9 @@ use crate::{
     platform::PlatformServices,
 };
 
+/// A save does not wait longer than this for the owner's plan.
+const OWNER_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// The context passed to every handler.
 pub(crate) struct ApiContext {
     /// For a scoped token, this registry can write only the objects in scope.
@@ -37,6 +42,17 @@ impl ApiContext {
     /// Returns a stored workflow, or fails if it does not exist.
     pub(super) async fn workflow(&self, id: &str) -> Result<RegistryEntity, RegistryError> {
         self.registry.get(ObjectKind::Workflow, id).await
+    }
+
+    /// Returns the owner's plan for an edit of a workflow, or an unchecked one if it does not answer.
+    pub(super) async fn plan_edit(
+        &self,
+        id: &str,
+        bundle: &Value,
+        request: &EditRequest,
+    ) -> EditPlan {
+        let plan = self.platform.workflows.plan_edit(id, bundle, request);
+        timeout(OWNER_TIMEOUT, plan).await.unwrap_or_default()
     }
 
     /// Records an action on a workflow in the audit log.

@@ -21,7 +21,6 @@ use super::{
     deferred_versions,
     error::{conflict, error_at, errors_only, forbidden, reject_if_any},
     request::ApiRequest,
-    workflow::edit::PlannedEdit,
 };
 use crate::{diagnostic::DocumentDiagnostic, http::problem::HttpProblem};
 
@@ -96,8 +95,10 @@ pub(super) async fn check_new_key(
         let workflow = context.workflow(&id).await?.document;
         if Edition::of_workflow(&workflow).isolates_keys() {
             let bundle = bundle_with(context, &workflow, &[change]).await?;
-            let edit = PlannedEdit::new(context, &id, &bundle, EditRequest::default()).await;
-            if let Some(refusal) = edit.plan.refusal {
+            let plan = context
+                .plan_edit(&id, &bundle, &EditRequest::default())
+                .await;
+            if let Some(refusal) = plan.refusal {
                 return Err(conflict(format!("workflow `{id}`: {refusal}")));
             }
         }

@@ -1,6 +1,6 @@
 //! Has the owner plan an edit before it is saved, with what the user has ordered for the backlog (I16).
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use hermod_model::{
     document::{BundleRef, ConnectorRef},
@@ -12,7 +12,6 @@ use hermod_storage::{
     registry::{ConnectorReferences, ConnectorWrite, RegistryError, WorkflowWrite},
 };
 use serde_json::{Map, Value};
-use tokio::time::timeout;
 
 use super::{checks::reject_errors, edition, load_view, strip_read_only};
 use crate::{
@@ -26,9 +25,6 @@ use crate::{
         resources, sink_control,
     },
 };
-
-/// A save does not wait longer than this for the owner's plan.
-const OWNER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A version that is about to be saved.
 #[derive(Default)]
@@ -114,8 +110,7 @@ impl PlannedEdit {
         });
 
         let workflows = &context.platform.workflows;
-        let plan = timeout(OWNER_TIMEOUT, workflows.plan_edit(id, bundle, &request)).await;
-        let mut plan = plan.unwrap_or_default();
+        let mut plan = context.plan_edit(id, bundle, &request).await;
         // Nor must one for a sink that it does not have yet.
         if plan.checked
             && !request.sink_orders.is_empty()
