@@ -83,6 +83,13 @@ pub(crate) fn undelivered(log: &Log, workflow: &str) -> u64 {
     backlog(log, workflow).map_or(0, |backlog| backlog.messages()) + held::total(log, workflow)
 }
 
+/// Returns whether a sink has settled messages ahead of its cursor, or may have under a former ID.
+pub(crate) fn may_have_settled(log: &Log, scope: &str, sink: &str) -> bool {
+    let is_new = log.register(&keys::cursor(scope, sink)).is_none();
+    log.register(&keys::settled(scope, sink)).is_some()
+        || (is_new && !log.registers(&keys::settled(scope, "")).is_empty())
+}
+
 pub(crate) fn stream_of(log: &Log, scope: &str) -> Option<(String, StreamId)> {
     let name = log.register(&keys::buffer(scope))?;
     let name = String::from_utf8(name.to_vec()).ok()?;

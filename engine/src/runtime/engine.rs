@@ -345,14 +345,14 @@ impl Engine {
             let orders = self.orders_for(scope);
             self.orders().remove(scope);
             self.ensure_not_running(scope)?;
-            let mut plan = ExecutionPlan::from(plan);
-            plan.sinks
-                .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
             let log = self.log().ok_or(StartError::NoLog)?;
+            let mut plan = ExecutionPlan::from(plan);
             // I4: a next owner may have gone on with the keys that are settled.
             plan.keep_writing_per_key(|sink| {
-                (log.log().register(&keys::settled(scope, &sink.id))).is_some()
+                orphaned::may_have_settled(log.log(), scope, &sink.id)
             });
+            plan.sinks
+                .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
 
             let takeover =
                 takeover::take_over_orphan(&log, &plan, scope, epoch, &orders, others).await?;

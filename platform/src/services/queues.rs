@@ -206,7 +206,7 @@ impl QueueRouter {
 
     /// Returns the messages of one buffer that has any, without waiting.
     ///
-    /// I13: each buffer gets its turns to be asked first. I4: a newer one holds the older ones' keys by itself.
+    /// I13: each buffer gets its turns to be asked first. I4: after a handover, the next owner holds keys by itself.
     async fn ask_each(
         &self,
         holders: &[QueueHolder],
@@ -214,7 +214,7 @@ impl QueueRouter {
         mut options: ReceiveOptions,
     ) -> QueueResult {
         options.wait = Duration::ZERO;
-        // A repeated receive must find the buffer that has answered it.
+        // A repeated receive asks in the same order.
         let turn: u64 = options.attempt.map_or_else(rand::random, NonZeroU64::get);
         let (earlier, later) = holders.split_at((turn % holders.len() as u64) as usize);
 

@@ -186,10 +186,15 @@ impl KeyScheduler {
         self.queues.has_held_key() || (is_connected && self.failing_keys(now).next().is_some())
     }
 
-    /// Returns whether one of some keys is held, or has been failing for a while.
+    /// Returns whether one of some keys is held, or has been failing for a while without an outage.
     pub(super) fn is_any_stuck(&self, keys: &HashSet<u64>, now: Instant) -> bool {
+        if keys.is_empty() {
+            return false;
+        }
+
+        let is_outage = self.pool.is_down() || self.last_failure == Some(FailureClass::Unreachable);
         keys.iter().any(|key| self.queues.is_held(*key))
-            || (!keys.is_empty() && self.failing_keys(now).any(|key| keys.contains(&key)))
+            || (!is_outage && self.failing_keys(now).any(|key| keys.contains(&key)))
     }
 
     fn failing_keys(&self, now: Instant) -> impl Iterator<Item = u64> {

@@ -107,9 +107,6 @@ impl Workflow {
 
         for (index, sink) in self.status().sinks.into_iter().enumerate() {
             if let Some(backlog) = state.sinks.get_mut(&sink.id) {
-                // The stored cursor has yet to pass what is delivered behind a failing key.
-                let unsettled = self.progress().unsettled(index, self.next_seq());
-                backlog.waiting = backlog.waiting.min(unsettled.max(1));
                 backlog.keeps_up = sink.trouble.is_none()
                     && !self.shared.flows[index].is_paused()
                     && !self.progress().is_blocked()
