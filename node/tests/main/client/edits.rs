@@ -223,11 +223,14 @@ fn i13_a_key_that_the_backlog_lacks_is_refused_while_the_workflow_runs() {
 
     write("key_header", "x-shop");
     let preview = fixture.run(&["apply", "-f", "w.json", "--dry-run"]);
-    assert!(!crate::process::text(&preview.stderr).contains("all keys"));
+    let warnings = crate::process::text(&preview.stderr);
+    assert!(preview.status.success(), "{warnings}");
+    assert!(!warnings.contains("all keys"), "{warnings}");
 
     write("key_header", "x-customer");
     let refused = fixture.fails(1, &apply);
     assert!(refused.contains("all keys would wait"), "{refused}");
+    assert!(!refused.contains("concurrently"), "{refused}");
 
     fixture.ok(&["workflow", "stop", "orders"]);
     wait_for("the edit to be accepted", || {
