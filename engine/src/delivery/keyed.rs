@@ -26,6 +26,7 @@ mod feed;
 mod fetch;
 mod handover;
 mod parking;
+mod passing;
 mod queues;
 mod record;
 mod request;
@@ -65,12 +66,11 @@ use crate::{
     },
 };
 use attempt::TaskOutput;
-use comparison::EditComparison;
 use feed::FeedRequests;
 use fetch::MessageFetch;
-use handover::HandoverKeys;
 use parking::{KeyParking, ParkingSubjects};
-use queues::QueueBlockage;
+use passing::KeyPassing;
+use queues::{QueueBlockage, ReadAhead};
 use record::{QueuedRecord, Reload};
 use request::AttemptEnd;
 use scheduler::{KeyScheduler, SchedulerOptions, SchedulerStep, SinkWait};
@@ -246,14 +246,13 @@ impl KeyedDelivery {
     async fn write(&mut self, mut feed: FeedRequests) -> Result<(), StopReason> {
         let mut controls = self.delivery.flow.watch_controls();
         let mut retry_requests = *controls.borrow();
-        let mut comparison = EditComparison::default();
-        let mut handover = HandoverKeys::default();
+        let mut passing = KeyPassing::default();
         loop {
-            let is_stalled = self.is_stalled();
-            self.scheduler.queues_mut().resize(is_stalled);
+            let read_ahead = self.read_ahead(Instant::now());
+            self.scheduler.queues_mut().resize(read_ahead);
             self.load().await?;
             self.skip_requested().await?;
-            self.let_others_pass(&mut comparison, &mut handover).await?;
+            passing.advance(self).await?;
             let mut send_at = self.dispatch(Instant::now());
             let is_reviewed = self.review(false, Instant::now()).await?;
             if is_reviewed {
@@ -269,6 +268,7 @@ impl KeyedDelivery {
             self.delivery
                 .reporter
                 .set_oldest_in_flight(self.window.oldest_ms());
+            let comparison = &mut passing.comparison;
             let is_comparing = comparison.is_running() || self.parking.has_tasks();
             self.status
                 .publish(&self.scheduler, &self.parking, is_comparing, now);
@@ -303,34 +303,6 @@ impl KeyedDelivery {
         }
     }
 
-    /// I13: lets the next version or owner go on with the other keys while one is stuck. Without such a key,
-    /// the earlier messages are soon settled anyway, and need not run through the steps twice.
-    async fn let_others_pass(
-        &mut self,
-        comparison: &mut EditComparison,
-        handover: &mut HandoverKeys,
-    ) -> Result<(), StopReason> {
-        let now = Instant::now();
-        let is_edited = self.scheduler.queues().waiting_version().is_some();
-        let is_handing_over = self.is_handing_over(now);
-        let is_needed = (is_edited || is_handing_over) && self.scheduler.has_stuck_key(now);
-
-        if is_needed
-            && is_handing_over
-            && let Some(keys) = handover.find(self, comparison, Duration::ZERO, now)
-        {
-            Box::pin(handover::publish_after_checkpoint(self, keys)).await?;
-        }
-        if is_needed || comparison.is_active() {
-            Box::pin(comparison.advance(self)).await?;
-        }
-        // All keys wait for such a message, so it may have to be given up.
-        if self.scheduler.is_any_stuck(&comparison.barrier_keys(), now) {
-            self.scheduler.queues_mut().fence();
-        }
-        Ok(())
-    }
-
     fn has_read_all(&self) -> bool {
         matches!(self.input, FeedState::Ended(Ok(()))) && !self.scheduler.queues().is_holding()
     }
@@ -362,17 +334,26 @@ impl KeyedDelivery {
         Ok(false)
     }
 
-    /// Returns whether reading far ahead would gain nothing. Without parking, only that reaches the keys
-    /// behind a failing one.
-    fn is_stalled(&self) -> bool {
+    /// Returns how far it is worth reading. Without parking, only a full read reaches the keys behind a failing one.
+    fn read_ahead(&self, now: Instant) -> ReadAhead {
         let pool = self.scheduler.pool();
-        match self.scheduler.last_failure() {
+        let last_failure = self.scheduler.last_failure();
+        let is_stalled = match last_failure {
             // Such a failure parks nothing, and may concern only the keys that were tried.
             Some(FailureClass::Unreachable) => {
                 !self.has_seen_keys || self.scheduler.queues().ready_keys().next().is_some()
             }
             Some(_) => self.parking.has_room(),
             None => pool.successes() == 0 && pool.in_flight() > 0 && self.parking.has_room(),
+        };
+        let may_hide_keys = self.has_seen_keys
+            && last_failure != Some(FailureClass::Unreachable)
+            && self.scheduler.keeps_failing(now);
+
+        match (is_stalled, may_hide_keys) {
+            (false, _) => ReadAhead::Full,
+            (true, false) => ReadAhead::Stalled,
+            (true, true) => ReadAhead::Search,
         }
     }
 

@@ -33,6 +33,9 @@ use crate::{
     ownership::MemoryCheckpointStore,
 };
 
+/// The keys are known only after a checkpoint, and the simulated clock races ahead while the disk syncs.
+const PUBLISHING_DRAIN: Duration = Duration::from_mins(3);
+
 const KEYS: usize = 10;
 
 /// Shows the next owner the run that drains the former owner's backlog.
@@ -358,7 +361,7 @@ fn i13_a_former_owner_that_only_waits_for_an_earlier_one_tells_its_keys_in_editi
         let second = engines[1].start_owned(scenario.plan.clone(), ownership);
         let second = second.await.unwrap();
         until(&second, || service.state().accepted == [2]).await;
-        second.drain(Duration::from_secs(5)).await;
+        second.drain(PUBLISHING_DRAIN).await;
         assert!(second.backlog_keys().await.is_some());
     }));
 }
@@ -548,7 +551,7 @@ fn i13_an_edit_that_cannot_change_keys_needs_no_former_owner() {
             let first = engines[0].start_owned(scenario.plan.clone(), ownership);
             let first = first.await.unwrap();
             until(&first, || first.flows()[0].parked == 1).await;
-            first.drain(Duration::from_secs(5)).await;
+            first.drain(PUBLISHING_DRAIN).await;
             service.state().in_flight.clear();
             assert!(first.backlog_keys().await.is_some());
 

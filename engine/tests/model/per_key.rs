@@ -371,6 +371,26 @@ fn i13_healthy_keys_pass_a_long_run_of_failing_ones_before_it_has_been_tried() {
 }
 
 #[test]
+fn i13_a_sink_reads_past_megabytes_of_failing_keys() {
+    for failure in [Answered, Interrupted] {
+        let service = KeyedService::new(RequestUnit::Message, 10_000);
+        let scenario = KeyedScenario::new(&service, 0, 16);
+        let text = "x".repeat(2_000);
+        let message = |n: usize| super::edits::message(n, &text).with_key(n.to_string());
+        scenario.source.add((0..1_510).map(message));
+        service.fail(move |numbers| (numbers[0] < 1_500).then_some(failure));
+
+        scenario.run(async |workflow| {
+            until(workflow, || service.state().accepted.len() == 10).await;
+            let requests = service.state().requests.concat();
+            let tried = requests.iter().position(|n| *n >= 1_500).unwrap();
+            // The simulated clock races ahead while the buffer is read.
+            assert!(tried < 750, "{failure:?}: {tried}");
+        });
+    }
+}
+
+#[test]
 fn i13_keys_that_have_succeeded_go_on_amid_a_run_of_failing_ones() {
     let service = KeyedService::new(RequestUnit::Message, 10_000);
     let scenario = KeyedScenario::new(&service, 0, 16);

@@ -5,33 +5,24 @@
 //!
 //! The messages of the records are a cache. A key that is *cold* keeps only references.
 
+mod capacity;
 mod parked;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
-use hermod_sdk::internal::MemoryBudget;
 use tokio::time::Instant;
 
 use super::record::{BARRIERS, KEYLESS, KeyEra, QueuedRecord, RecordTicket, Trouble};
 use crate::{plan::BatchPlan, primitives::limits::EngineLimits, storage::settled::RecordId};
+use capacity::{QueueCapacity, Tally};
 
-/// The limits are raised for large batches, so that this many can be in flight.
-const BATCHES_IN_FLIGHT: usize = 4;
-
-/// The size of the queues while no request succeeds. The backlog then waits on disk (I9).
-const STALLED_BYTES_MAX: usize = 256 << 10;
-
-/// Stalled queues hold this many large records, because that limits how many new keys are tried per second.
-const STALLED_RECORDS_MIN: usize = 4;
+pub(super) use capacity::ReadAhead;
 
 /// Messages are loaded ahead for queues that are this long, while there are at most this many keys.
 const RUN_RECORDS_MIN: usize = 16;
 const RUN_KEYS_MAX: usize = 16;
-
-/// I9: a queue that cannot park keeps up to this many times its cache of messages that cannot be loaded again.
-const SPARE_FACTOR: usize = 64;
 
 /// What keeps the next record out of the queues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,60 +81,12 @@ pub(super) struct KeyedQueues {
     holds: HashMap<u64, u64>,
     /// How many keys have records that wait for a hold.
     held_keys: usize,
-    /// The records that are not parked, and those of them whose messages are cached.
-    unparked: Tally,
-    cached: Tally,
-    /// The cached ones that cannot be loaded again, and up to which size they do not count.
-    pinned: Tally,
-    spare_bytes: usize,
-    /// The limits, unless memory is short or the sink is failing.
-    usual_lookahead: usize,
-    usual_cache: Tally,
-    unparked_max: Tally,
-    cached_max: Tally,
-    /// How many records do not count toward the look-ahead.
-    exempt: usize,
-}
-
-#[derive(Clone, Copy, Default)]
-pub(super) struct Tally {
-    pub(super) records: usize,
-    pub(super) bytes: usize,
-}
-
-impl Tally {
-    fn add(&mut self, ticket: &RecordTicket) {
-        self.records += 1;
-        self.bytes += ticket.bytes;
-    }
-
-    fn remove(&mut self, ticket: &RecordTicket) {
-        self.records -= 1;
-        self.bytes -= ticket.bytes;
-    }
-
-    fn reaches(self, limit: Self) -> bool {
-        self.records >= limit.records || self.bytes >= limit.bytes
-    }
-
-    fn unload(&mut self, record: &mut QueuedRecord) {
-        if record.unload() {
-            self.remove(&record.ticket);
-        }
-    }
+    capacity: QueueCapacity,
 }
 
 impl KeyedQueues {
     pub(super) fn new(batch: &BatchPlan, limits: &EngineLimits) -> Self {
-        let cache = Tally {
-            records: limits
-                .window_records
-                .max(batch.messages.saturating_mul(BATCHES_IN_FLIGHT)),
-            bytes: limits
-                .window_bytes
-                .max(batch.bytes.saturating_mul(BATCHES_IN_FLIGHT)),
-        };
-        let mut queues = Self {
+        Self {
             held: VecDeque::new(),
             queues: HashMap::new(),
             ready: BTreeMap::new(),
@@ -153,49 +96,26 @@ impl KeyedQueues {
             unchecked_from: u64::MAX,
             holds: HashMap::new(),
             held_keys: 0,
-            unparked: Tally::default(),
-            cached: Tally::default(),
-            pinned: Tally::default(),
-            spare_bytes: 0,
-            usual_lookahead: limits.lookahead_records,
-            usual_cache: cache,
-            unparked_max: cache,
-            cached_max: cache,
-            exempt: 0,
-        };
-        queues.resize(false);
-        queues
+            capacity: QueueCapacity::new(batch, limits),
+        }
     }
 
     /// Adapts the size of the queues to the memory budget, and to whether the sink takes records.
-    pub(super) fn resize(&mut self, is_stalled: bool) {
-        self.cached_max.bytes = MemoryBudget::share(self.usual_cache.bytes);
-        self.unparked_max = Tally {
-            records: MemoryBudget::share(self.usual_lookahead).max(self.usual_cache.records)
-                + self.exempt,
-            bytes: usize::MAX,
-        };
-        if is_stalled {
-            let record_bytes = self.unparked.bytes / self.unparked.records.max(1);
-            self.unparked_max.bytes = STALLED_BYTES_MAX.max(record_bytes * STALLED_RECORDS_MIN);
-        }
+    pub(super) fn resize(&mut self, read_ahead: ReadAhead) {
+        self.capacity.resize(read_ahead);
         self.admit();
     }
 
     /// Like [`Self::resize`], for a queue whose consumers hold some records. It looks past those.
     pub(super) fn resize_beyond(&mut self, held_records: usize, may_park: bool) {
-        self.exempt = held_records;
         // I13: messages that can neither leave memory nor be parked must not hide all other keys.
-        self.spare_bytes = if self.ready.is_empty() && !may_park {
-            MemoryBudget::share(self.usual_cache.bytes.saturating_mul(SPARE_FACTOR))
-        } else {
-            0
-        };
-        self.resize(false);
+        let has_spare = self.ready.is_empty() && !may_park;
+        self.capacity.exempt(held_records, has_spare);
+        self.resize(ReadAhead::Full);
     }
 
     pub(super) fn cache_limit(&self) -> Tally {
-        self.cached_max
+        self.capacity.cache_limit()
     }
 
     /// Drops the messages of the keys that cannot be sent now, and have waited since the given time.
@@ -210,7 +130,7 @@ impl KeyedQueues {
                 queue
                     .records()
                     .filter(|record| record.ticket.is_cached)
-                    .for_each(|record| self.cached.unload(record));
+                    .for_each(|record| self.capacity.unload(record));
             }
         }
         self.admit();
@@ -237,7 +157,7 @@ impl KeyedQueues {
         let mut bytes = 0;
         let fitting = waiting.iter().take_while(|record| {
             bytes += record.ticket.bytes;
-            bytes <= self.cached_max.bytes / 4 / keys.max(4)
+            bytes <= self.capacity.cache_limit().bytes / 4 / keys.max(4)
         });
         let count = fitting.count();
         &mut waiting.make_contiguous()[..count]
@@ -246,7 +166,7 @@ impl KeyedQueues {
     /// Drops all messages that can be loaded again.
     pub(super) fn unload_all(&mut self) {
         for record in self.queues.values_mut().flat_map(KeyQueue::records) {
-            self.cached.unload(record);
+            self.capacity.unload(record);
         }
         for record in &mut self.held {
             record.unload();
@@ -255,7 +175,7 @@ impl KeyedQueues {
 
     /// Drops the message of a record that was taken, if it can be loaded again.
     pub(super) fn unload(&mut self, record: &mut QueuedRecord) {
-        self.cached.unload(record);
+        self.capacity.unload(record);
     }
 
     /// Frees the room that a key has for further records. I9: very many keys may be postponed.
@@ -504,28 +424,20 @@ impl KeyedQueues {
             || (is_edited && self.is_fenced)
         {
             Some(QueueBlockage::Order)
-        } else if is_edited && (self.unparked.records > 0 || next.id.seq >= self.searched_from) {
+        } else if is_edited
+            && (self.capacity.unparked().records > 0 || next.id.seq >= self.searched_from)
+        {
             Some(QueueBlockage::Edit)
         } else if next.id.seq >= self.unchecked_from {
             Some(QueueBlockage::Check)
         } else {
             // The parts of a message are in memory anyway, and are better parked together.
-            let is_full = self.unparked.reaches(self.unparked_max) || self.is_cache_full();
-            (is_full && next.id.part == 0).then_some(QueueBlockage::Capacity)
+            (self.capacity.is_full() && next.id.part == 0).then_some(QueueBlockage::Capacity)
         }
     }
 
     pub(super) fn is_out_of_spare_memory(&self) -> bool {
-        (1..=self.pinned.bytes).contains(&self.spare_bytes)
-    }
-
-    fn is_cache_full(&self) -> bool {
-        let mut counted = self.cached;
-        if self.pinned.bytes < self.spare_bytes {
-            counted.records -= self.pinned.records;
-            counted.bytes -= self.pinned.bytes;
-        }
-        counted.reaches(self.cached_max)
+        self.capacity.is_out_of_spare_memory()
     }
 
     /// Returns whether records of other keys wait for nothing but this one's, and no limit is the cause.
@@ -537,9 +449,7 @@ impl KeyedQueues {
     }
 
     pub(super) fn admit(&mut self) {
-        while self.blockage().is_none()
-            && let Some(mut record) = self.held.pop_front()
-        {
+        while let Some(mut record) = self.next_admitted() {
             self.is_fenced &= !self.is_empty();
             self.era = record.ticket.era;
             if self
@@ -549,17 +459,19 @@ impl KeyedQueues {
             {
                 record.unload();
             }
-            self.unparked.add(&record.ticket);
-            if record.ticket.is_cached {
-                self.cached.add(&record.ticket);
-            }
-            if record.ticket.is_pinned() {
-                self.pinned.add(&record.ticket);
-            }
+            self.capacity.add(&mut record);
             self.update(record.ticket.key, |queue| match &mut queue.tail {
                 Some(tail) => tail.push(record),
                 None => queue.waiting.push_back(record),
             });
+        }
+    }
+
+    fn next_admitted(&mut self) -> Option<QueuedRecord> {
+        match self.blockage() {
+            None => self.held.pop_front(),
+            Some(QueueBlockage::Capacity) => self.held.pop_front_if(|_| self.capacity.borrow()),
+            Some(_) => None,
         }
     }
 

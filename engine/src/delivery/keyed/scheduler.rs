@@ -168,6 +168,11 @@ impl KeyScheduler {
         now - self.failing_since.unwrap_or(now)
     }
 
+    /// Returns whether nothing has succeeded for so long that messages leave memory.
+    pub(super) fn keeps_failing(&self, now: Instant) -> bool {
+        self.failing_for(now) >= CACHE_PATIENCE
+    }
+
     pub(super) fn evidence(&self) -> ServiceEvidence {
         ServiceEvidence {
             last_success: self.last_success,
@@ -270,7 +275,7 @@ impl KeyScheduler {
 
     /// I9: drops the messages that only keep others out of the queues, and all in an outage.
     pub(super) fn free_memory(&mut self, is_blocked: bool, now: Instant) {
-        let is_outage = self.failing_for(now) >= CACHE_PATIENCE;
+        let is_outage = self.keeps_failing(now);
         if !is_blocked && !is_outage {
             return;
         }

@@ -81,13 +81,7 @@ impl KeyedQueues {
 
     /// Frees a record's share of the limits.
     pub(in crate::delivery::keyed) fn discount(&mut self, ticket: &RecordTicket) {
-        self.unparked.remove(ticket);
-        if ticket.is_cached {
-            self.cached.remove(ticket);
-        }
-        if ticket.is_pinned() {
-            self.pinned.remove(ticket);
-        }
+        self.capacity.remove(ticket);
     }
 
     pub(in crate::delivery::keyed) fn push_loaded(&mut self, record: QueuedRecord) {
@@ -108,12 +102,13 @@ impl KeyedQueues {
 
     /// Describes the keys that are not parked. Those that are held count as stuck.
     pub(in crate::delivery::keyed) fn loads(&self, now: Instant) -> impl Iterator<Item = KeyLoad> {
+        let total = self.capacity.unparked();
         let unparked = self.queues.iter().filter(|(_, queue)| queue.tail.is_none());
         unparked.map(move |(key, queue)| {
             let bytes: usize = queue.waiting.iter().map(|record| record.ticket.bytes).sum();
-            let of_bytes = bytes as f64 / self.unparked.bytes.max(1) as f64;
+            let of_bytes = bytes as f64 / total.bytes.max(1) as f64;
             let of_records =
-                (queue.waiting.len() + queue.taken) as f64 / self.unparked.records.max(1) as f64;
+                (queue.waiting.len() + queue.taken) as f64 / total.records.max(1) as f64;
             let waited = queue
                 .waiting
                 .front()

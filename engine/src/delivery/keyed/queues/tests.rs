@@ -58,3 +58,27 @@ fn i4_a_held_key_is_sent_only_up_to_its_hold() {
     queues.hold([(5, 1)].into());
     assert_eq!(take(&mut queues, ALL), [1]);
 }
+
+#[test]
+fn i9_searching_sinks_share_their_memory_and_return_it() {
+    let batch = BatchPlan {
+        messages: 1,
+        bytes: 1,
+        wait_ms: 0,
+    };
+    let search = || {
+        let mut queues = KeyedQueues::new(&batch, &EngineLimits::default());
+        queues.resize(ReadAhead::Search);
+        for seq in 0..50_000 {
+            queues.push(QueuedRecord::for_test(seq, seq + 2));
+        }
+        assert!(queues.ready().all(|record| record.message().is_none()));
+        queues
+    };
+
+    let mut first = search();
+    assert_eq!(first.keys() / 1_000, 41);
+    assert_eq!(search().keys() / 1_000, 20);
+    first.resize(ReadAhead::Stalled);
+    assert_eq!(search().keys() / 1_000, 41);
+}
