@@ -63,10 +63,12 @@ pub(crate) fn timestamp_at(
         .ok_or_else(|| TransformError::new(format!("`{path}` is missing")))?;
 
     read_timestamp(value, zone).ok_or_else(|| {
-        let cause = timestamp_ambiguity(value).map_or_default(|cause| format!(": {cause}"));
-        TransformError::new(format!(
-            "`{path}` is not a timestamp{cause}. Use a `convert` step with a `format` to read it"
-        ))
+        TransformError::new(match timestamp_ambiguity(value) {
+            Some(cause) => format!("`{path}` is not a timestamp: {cause}"),
+            None => format!(
+                "`{path}` is not a timestamp. Use a `convert` step with a `format` to read it"
+            ),
+        })
     })
 }
 

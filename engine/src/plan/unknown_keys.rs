@@ -39,7 +39,7 @@ pub(super) fn describe(key: &str, known: &[&str], common: &[&str]) -> String {
     valid.sort_unstable();
     valid.dedup();
     format!(
-        "unknown key `{key}`; valid keys are `{}`",
+        "unknown key `{key}`. The valid keys are `{}`",
         valid.join("`, `")
     )
 }

@@ -80,7 +80,7 @@ pub(crate) async fn accept_gap(
     let order = status
         .and_then(|status| skip_gap(&status, GapRemedy::Accept))
         .ok_or_else(|| {
-            conflict("the workflow has not failed because of a gap that can be accepted")
+            conflict("the workflow has not failed because of a gap that can be accepted. If it is stopped, start it first")
         })?;
 
     let audit = request.audit(AuditKind::WorkflowAcceptGap);

@@ -14,7 +14,7 @@ pub(super) fn accept_gap(status: Option<&ExtendedWorkflowStatus>) -> ActionPrevi
     let gap_in = |remedy: Remedy| status?.gap_in(remedy);
     let Some(source) = gap_in(Remedy::AcceptGap) else {
         return ActionPreview::refused(
-            "The workflow has not failed because of a gap that can be accepted.",
+            "The workflow has not failed because of a gap that can be accepted. If it is stopped, start it first.",
         );
     };
 

@@ -68,13 +68,13 @@ pub(super) async fn ensure(
                 column = &*column.spec.name,
                 r#type = &*column.spec.native,
                 "the column accepts only numeric message IDs, but generated IDs are not \
-                 numeric; map this table's columns with `columns`"
+                 numeric. Map this table's columns with `columns`"
             );
         }
     }
     for finding in check_types(client, table, options).await {
         tracing::warn!(
-            "{}; to fix it: {}",
+            "{}. To fix it: {}",
             finding.text,
             finding.mend.unwrap_or_default()
         );
