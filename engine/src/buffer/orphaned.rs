@@ -231,6 +231,7 @@ fn registers(log: &Log, scope: &str) -> Vec<String> {
         keys::retention(scope),
         keys::source_keys(scope),
         keys::store(scope),
+        keys::stored_headers(scope),
     ];
     let mut names: Vec<String> = fixed_names
         .into_iter()

@@ -18,6 +18,7 @@ use crate::{
     buffer::{
         FileBuffer, RingBuffer, RingLimits, WorkflowBuffer,
         former_steps::FormerSteps,
+        header_history::HeaderHistory,
         key_history::KeyHistory,
         orphaned::{self, FencedBufferOutcome},
         ownership::{PositionReplica, WorkflowOwnership},
@@ -208,6 +209,8 @@ pub(crate) async fn take_over(
     let mut key_history = KeyHistory::read(log.log(), &plan.id);
     key_history.adopt_released(plan.released_key_fingerprint(), &plan.options.key_settings);
     key_history.continue_with(&plan.options.key_settings, &(oldest..end));
+    let mut headers = HeaderHistory::read(log.log(), &plan.id);
+    headers.continue_with(&plan.options.stored_headers, &(oldest..end));
 
     let graphs = &transition.graphs;
     let mut versions = graphs.compile(plan, &plan.id)?;
@@ -252,6 +255,7 @@ pub(crate) async fn take_over(
             recovered.record_settled(plan, &plan.id, file.name(), epoch, &cursors, batch);
             recovered.record(batch);
             key_history.record(&plan.id, batch);
+            headers.record(&plan.id, batch);
             passed.record(log.log(), plan, &plan.id, batch);
             written.record(log.log(), &plan.id, batch);
             record_transition(log.log(), &transition, &plan.id, batch);

@@ -43,6 +43,7 @@
 //! | `routes/{workflow}` | register | since when the steps before each sink have been the same, as JSON |
 //! | `keying/{workflow}` | register | where the source's key settings changed ([`super::key_history`]) |
 //! | `source-keys/{workflow}` | register | those settings, as JSON |
+//! | `stored-headers/{workflow}` | register | where the stored headers changed ([`crate::buffer::header_history`]) |
 //! | `replaying/{workflow}` | register | range of the buffer that may hold undelivered replays |
 //! | `adopted/{workflow}` | register | IDs of the last chunks of dead letters received from former owners |
 //! | `idem/{workflow}` | stream | new idempotency keys ([`crate::ingest::idempotency`]) |
@@ -312,6 +313,10 @@ pub(crate) fn skip(scope: &str, sink: &str) -> String {
 
 pub(crate) fn key_history(scope: &str) -> String {
     format!("keying/{scope}")
+}
+
+pub(crate) fn stored_headers(scope: &str) -> String {
+    format!("stored-headers/{scope}")
 }
 
 pub(crate) fn source_keys(scope: &str) -> String {

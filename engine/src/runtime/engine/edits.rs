@@ -10,6 +10,7 @@ use hermod_wal::Log;
 
 use super::Engine;
 use crate::{
+    buffer::header_history::HeaderHistory,
     plan::{ExecutionPlan, WorkflowPlan},
     runtime::{
         pipeline::Workflow,
@@ -111,6 +112,11 @@ pub fn plan_edit(engine: &Engine, edit: ProposedEdit<'_>) -> Result<EditPlan, St
         running.describe_backlog(&mut state);
     }
     state.leaves_cluster = edit.leaves_cluster;
+    if edit.orphaned > 0 {
+        // This buffer does not know which headers a former owner has stored.
+        state.headers = HeaderHistory::default();
+    }
+    (state.keys).adopt_released(plan.released_key_fingerprint(), &plan.options.key_settings);
     for backlog in state.sinks.values_mut() {
         backlog.waiting += edit.orphaned;
         backlog.keeps_up &= edit.orphaned == 0 && !edit.leaves_cluster;
@@ -151,9 +157,6 @@ pub fn plan_edit(engine: &Engine, edit: ProposedEdit<'_>) -> Result<EditPlan, St
         request: edit.request,
         wants_new_steps: orders.backlog_update > state.graphs.backlog_update,
         is_running: running.is_some(),
-        hides_keys: running
-            .as_ref()
-            .is_some_and(|running| !running.can_rekey_with(&plan.options.key_settings)),
         slow_step: running.as_ref().and_then(Workflow::slow_step),
         remote_dead_letters: remote
             .and_then(Workflow::dead_letters)

@@ -244,6 +244,7 @@ fn copy_registers(
         keys::replayed,
         keys::source_keys,
         keys::store,
+        keys::stored_headers,
     ]
     .into_iter()
     .filter_map(|key| Some((key(original), copy.register(&key(original))?)))

@@ -8,12 +8,14 @@ use hermod_wal::Log;
 use crate::{
     buffer::{
         former_steps::{FormerSteps, StoredGraph},
+        header_history::HeaderHistory,
+        key_history::KeyHistory,
         orphaned,
         outcomes::stored_skips,
     },
     dead_letter::ReplayBuffer,
     graph::routes::routes,
-    plan::ExecutionPlan,
+    plan::{ExecutionPlan, KeySettings},
     runtime::takeover::{StartError, graph_versions::GraphHistory, read_former_steps},
     storage::{
         cursor::StoredCursor, epoch, held, kept, keys, log::stored_number, parked,
@@ -38,6 +40,8 @@ pub(crate) struct BacklogState {
     /// Stateful steps count as sinks.
     pub(crate) sinks: BTreeMap<Text, SinkBacklog>,
     pub(crate) graphs: GraphHistory,
+    pub(crate) keys: KeyHistory,
+    pub(crate) headers: HeaderHistory,
     pub(crate) former: FormerSteps,
     pub(crate) renames: SinkRenames,
     /// The IDs under which records are parked.
@@ -73,6 +77,8 @@ impl BacklogState {
         state.end = bounds.next.0;
         state.has_only_replays = ReplayBuffer::has_only_replays(scope);
         state.graphs = GraphHistory::read(log, scope)?;
+        state.keys = KeyHistory::read(log, scope);
+        state.headers = HeaderHistory::read(log, scope);
         state.followed_order = stored_number(log, &keys::followed_order(scope)).unwrap_or(0);
 
         let mut parked_records = BTreeMap::<Text, u64>::new();
@@ -149,6 +155,17 @@ impl BacklogState {
 
             backlog.rerouted = if is_changed { messages } else { 0 };
         }
+    }
+
+    /// Returns whether new settings would give keys that cannot be computed to some messages from `oldest` on.
+    pub(super) fn hides_keys(&self, settings: &KeySettings, oldest: u64) -> bool {
+        let is_known = |seq: u64| {
+            settings.can_rekey(self.keys.settings_at(seq), self.headers.patterns_at(seq))
+        };
+        let changes = self.keys.changes().chain(self.headers.changes());
+        let mut starts = changes.filter(|from| *from > oldest).chain([oldest]);
+
+        self.keys.settings_at(self.end).fingerprint != settings.fingerprint && !starts.all(is_known)
     }
 
     /// Returns whether a version keeps its messages and dead letters on another server.

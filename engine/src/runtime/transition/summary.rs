@@ -20,8 +20,6 @@ pub(crate) struct EditCircumstances<'a> {
     /// Whether this or an earlier request, which has yet to run, gives the backlog the new steps.
     pub(crate) wants_new_steps: bool,
     pub(crate) is_running: bool,
-    /// Whether the keys that the version would give the waiting messages cannot be computed.
-    pub(crate) hides_keys: bool,
     /// The step that messages are waiting for.
     pub(crate) slow_step: Option<String>,
     /// The open dead letters of a remote buffer, which do not move to another.
@@ -62,7 +60,8 @@ impl Transition {
 
         // I13: earlier editions have accepted such an edit, and a rollback must always be possible.
         let mut hidden_keys = hidden_keys(edit);
-        let is_accepted = !edit.plan.options.isolates_keys || edit.request.is_rollback;
+        let is_accepted =
+            !edit.plan.options.isolates_keys || !edit.is_running || edit.request.is_rollback;
         if let Some(wait) = hidden_keys.take_if(|_| is_accepted) {
             effects.push(ActionEffect::of_workflow(format!("The {wait}.")));
         }
@@ -223,10 +222,10 @@ impl Transition {
 fn hidden_keys(edit: &EditCircumstances<'_>) -> Option<String> {
     edit.plan.sinks.iter().find_map(|sink| {
         let backlog = edit.state.sinks.get(&sink.id)?;
-        let is_held = edit.hides_keys
-            && backlog.waiting > 0
+        let is_held = backlog.waiting > 0
             && !backlog.keeps_up
-            && edit.plan.ordering_key(sink).lanes == LaneKey::Key;
+            && edit.plan.ordering_key(sink).lanes == LaneKey::Key
+            && (edit.state).hides_keys(&edit.plan.options.key_settings, backlog.oldest);
         is_held.then(|| {
             format!(
                 "messages that wait for `{}` lack the source's new key, so all keys would wait for them",

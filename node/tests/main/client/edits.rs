@@ -206,20 +206,31 @@ fn raising_an_edition_keeps_what_is_shared_and_allows_its_limits() {
 #[test]
 fn i13_a_key_that_the_backlog_lacks_is_refused_while_the_workflow_runs() {
     let fixture = ClientFixture::signed_in();
-    let write = |setting: &str, name: &str| {
+    let write_storing = |setting: &str, name: &str, headers: &[&str]| {
         let mut document = workflow("orders", &json!({"crm": down()}));
         document["source"][setting] = name.into();
-        document["source"]["include_headers"] = json!(["x-shop"]);
+        document["source"]["include_headers"] = json!(headers);
         fixture.write("w.json", &document);
     };
+    let write = |setting, name| write_storing(setting, name, &["x-shop", "x-customer"]);
     let apply = ["apply", "-f", "w.json"];
-    write("key_field", "id");
+    write_storing("key_field", "id", &["x-shop"]);
     fixture.ok(&["apply", "-f", "w.json", "--start"]);
     fixture.push("orders", r#"{"id": 1}"#);
-    wait_for("the outage to show", || {
-        let status = fixture.json(&["workflow", "status", "orders"]).to_string();
-        status.contains("\"blocked\"")
-    });
+    let wait_for_outage = || {
+        wait_for("the outage to show", || {
+            let status = fixture.json(&["workflow", "status", "orders"]).to_string();
+            status.contains("\"blocked\"")
+        });
+    };
+    wait_for_outage();
+
+    // The waiting message has arrived before this header was stored.
+    fixture.ok(&["workflow", "stop", "orders"]);
+    write("key_field", "id");
+    fixture.ok(&["apply", "-f", "w.json", "--start"]);
+    fixture.push("orders", r#"{"id": 2}"#);
+    wait_for_outage();
 
     write("key_header", "x-shop");
     let preview = fixture.run(&["apply", "-f", "w.json", "--dry-run"]);

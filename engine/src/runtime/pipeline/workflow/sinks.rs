@@ -36,12 +36,6 @@ impl Workflow {
         self.shared.checkpoint.get()?.backlog_keys().await
     }
 
-    /// Returns whether the keys that other settings would give this run's messages can be computed.
-    pub(in crate::runtime) fn can_rekey_with(&self, settings: &crate::plan::KeySettings) -> bool {
-        let options = &self.shared.plan.options;
-        settings.can_rekey(&options.key_settings, &options.stored_headers)
-    }
-
     /// Returns what each sink has seen of its service. No release promises this.
     #[doc(hidden)]
     pub fn service_evidence(&self) -> BTreeMap<String, ServiceEvidence> {

@@ -1,0 +1,60 @@
+//! Which headers the sources have stored with the messages of a buffer.
+//!
+//! A header can become the key of waiting messages only if they have it (I13). The register is JSON: the
+//! patterns of the stored headers, by the first sequence number that they applied to.
+
+use std::{collections::BTreeMap, ops::Range};
+
+use hermod_wal::{Batch, Log};
+
+use crate::storage::keys;
+
+/// A register holds 64 KiB. With a longer history, no header counts as stored.
+const BYTES_MAX: usize = 60 << 10;
+
+#[derive(Default)]
+pub(crate) struct HeaderHistory {
+    changes: BTreeMap<u64, Vec<String>>,
+}
+
+impl HeaderHistory {
+    pub(crate) fn read(log: &Log, scope: &str) -> Self {
+        let register = log.register(&keys::stored_headers(scope));
+        let changes = register.and_then(|json| serde_json::from_slice(&json).ok());
+        Self {
+            changes: changes.unwrap_or_default(),
+        }
+    }
+
+    /// Returns the patterns with which a message was ingested.
+    pub(crate) fn patterns_at(&self, seq: u64) -> &[String] {
+        let latest = self.changes.range(..=seq).next_back();
+        latest.map_or(&[], |(_, patterns)| patterns)
+    }
+
+    /// Returns the first sequence number of each change.
+    pub(crate) fn changes(&self) -> impl Iterator<Item = u64> {
+        self.changes.keys().copied()
+    }
+
+    /// Applies new patterns after a backlog, and forgets those that ended before it.
+    pub(crate) fn continue_with(&mut self, patterns: &[String], backlog: &Range<u64>) {
+        let begun = self.changes.range(..=backlog.start).next_back();
+        let first = begun.map_or(0, |(from, _)| *from);
+        self.changes
+            .retain(|from, _| (first..backlog.end).contains(from));
+
+        if self.patterns_at(backlog.end) != patterns {
+            self.changes.insert(backlog.end, patterns.to_vec());
+        }
+    }
+
+    pub(crate) fn record(&self, scope: &str, batch: &mut Batch) {
+        let json = serde_json::to_vec(&self.changes).expect("the patterns are text");
+        if self.changes.is_empty() || json.len() > BYTES_MAX {
+            batch.unset(&keys::stored_headers(scope));
+        } else {
+            batch.set(&keys::stored_headers(scope), &json);
+        }
+    }
+}
