@@ -10,12 +10,13 @@
 //! | `stored` | What outlives a run |
 //! | `entry` | One table, and the marks that events such as skips and replays raise |
 //! | `state` | All tables, their log and their timeline |
-//! | `losses`, `healing` | What the targets have lost by going back in time |
+//! | `losses`, `healing`, `crashed_owners` | What the targets have lost by going back in time |
 //! | `counting`, `offsets` | What the source has read, and the sinks have written and committed |
 
 pub(crate) mod basis;
 mod copy;
 mod counting;
+mod crashed_owners;
 pub(crate) mod ended;
 mod entry;
 mod healing;
@@ -62,6 +63,8 @@ pub(crate) struct RunStart {
     pub(crate) may_strand_changes: bool,
     /// Whether the run after a crash may have another buffer.
     pub(crate) may_leave_buffer: bool,
+    /// The node's ID in the store, if it has one.
+    pub(crate) node: Option<u64>,
 }
 
 /// The tables of one run of a workflow.
@@ -107,7 +110,7 @@ impl TableTracker {
     /// Records that the run ends in order, so that its successor waits for any backlog.
     pub(crate) fn stop(&self) {
         let mut state = self.state.lock();
-        if std::mem::take(&mut state.may_strand_changes) && state.is_listed {
+        if std::mem::take(&mut state.may_strand_changes) && state.watches_targets() {
             state.touch(SaveUrgency::Eventually);
         }
     }

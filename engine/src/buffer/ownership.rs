@@ -147,6 +147,30 @@ pub trait PositionReplica: Send + Sync + 'static {
     async fn forget_offset(&self, offset: &FormerOffset) {
         let _ = offset;
     }
+
+    /// Returns the ID by which the store knows this node. No release promises this.
+    #[doc(hidden)]
+    fn node(&self) -> Option<u64> {
+        None
+    }
+
+    /// Returns what has become of a node whose crash was noticed at some time. No release promises this.
+    #[doc(hidden)]
+    async fn fate_of(&self, node: u64, crashed_ms: u64) -> NodeFate {
+        let _ = (node, crashed_ms);
+        NodeFate::Missing
+    }
+}
+
+/// What has become of a node since it crashed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeFate {
+    /// It may still return.
+    Missing,
+    /// It has run again, with its disk.
+    Returned,
+    /// It has been removed, or replaced by one with another disk.
+    Removed,
 }
 
 /// The keys of all messages that a buffer has yet to deliver, even after a crash.

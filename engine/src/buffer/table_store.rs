@@ -92,6 +92,13 @@ impl TableStore {
         self.save(SaveUrgency::BeforeAcknowledgment).await
     }
 
+    pub(crate) fn replica(&self) -> Option<&dyn PositionReplica> {
+        match &self.storage {
+            TableStorage::Replica(replica) => Some(&**replica),
+            TableStorage::Log(_) | TableStorage::Nowhere => None,
+        }
+    }
+
     /// Returns once all changes of at least this urgency are durable.
     pub(crate) async fn save(&self, urgency: SaveUrgency) -> Result<(), StopReason> {
         if !self.tracker.has_unsaved(urgency) {

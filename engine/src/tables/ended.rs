@@ -25,6 +25,7 @@ impl EndedTables {
             is_resumed: true,
             may_strand_changes: stored.may_strand_changes,
             may_leave_buffer: false,
+            node: None,
         };
 
         let mut state = TrackerState::new(&plan.id, &stored.stream);

@@ -75,6 +75,7 @@ impl TableTracker {
         let known = losses.commits.take();
         found.has_moved =
             (known.as_ref()).is_some_and(|it| it.has_moved || it.stream != found.stream);
+        let is_first = known.is_none();
         let is_changed = known.as_ref() != Some(&found);
         let has_lost = known.is_some_and(|known| {
             known.target == found.target && found.lacks(&known, has_gone_back)
@@ -83,6 +84,9 @@ impl TableTracker {
 
         if has_lost {
             state.mark_former_loss(sink);
+        } else if is_first && state.may_leave_buffer {
+            // The next owner must learn of a crash, even of one just after the first commit.
+            state.touch(SaveUrgency::Now);
         } else if is_changed {
             state.note_newer_commits();
         }

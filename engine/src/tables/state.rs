@@ -53,6 +53,8 @@ pub(super) struct TrackerState {
     pub(super) unwritten_sinks: BTreeSet<String>,
     pub(super) may_strand_changes: bool,
     pub(super) may_leave_buffer: bool,
+    pub(super) node: Option<u64>,
+    pub(super) crashed_owners: BTreeMap<u64, u64>,
     pub(super) has_newer_commits: bool,
     /// Whether the previous run had another buffer.
     has_moved: bool,
@@ -95,6 +97,8 @@ impl TrackerState {
         self.losses = stored.losses;
         self.unwritten_sinks = stored.unwritten_sinks;
         self.may_strand_changes = stored.may_strand_changes;
+        self.node = stored.node;
+        self.crashed_owners = stored.crashed_owners;
         self.has_moved = stored.stream != self.stream;
 
         for (name, mut record) in stored.tables {
@@ -140,6 +144,8 @@ impl TrackerState {
             losses: self.losses.clone(),
             unwritten_sinks: self.unwritten_sinks.clone(),
             may_strand_changes: self.may_strand_changes,
+            node: self.node,
+            crashed_owners: self.crashed_owners.clone(),
             tables: tables
                 .map(|(name, entry)| (name.clone(), entry.record.clone()))
                 .collect(),

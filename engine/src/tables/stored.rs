@@ -39,6 +39,12 @@ pub(super) struct StoredTables {
     pub(super) unwritten_sinks: BTreeSet<String>,
     /// Whether acknowledged changes may exist only in that run's buffer, unknown to its successor.
     pub(super) may_strand_changes: bool,
+    /// The node of that run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) node: Option<u64>,
+    /// The nodes that have crashed with such changes and not returned, each with when that was noticed.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) crashed_owners: BTreeMap<u64, u64>,
 }
 
 /// An offset that a sink's target has committed.

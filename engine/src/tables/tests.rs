@@ -202,6 +202,7 @@ fn i9_stored_status_is_bounded_and_keeps_every_divergence() {
 const RESUMED: RunStart = RunStart {
     is_resumed: true,
     may_strand_changes: false,
+    node: None,
     may_leave_buffer: false,
 };
 
@@ -275,4 +276,47 @@ fn i9_max_tables_limits_the_tables_with_a_status() {
     tracker.set_tables_max(TABLES_MAX + 1);
     tracker.apply_listing(&tables);
     assert_eq!(tracker.state.lock().tables.len(), TABLES_MAX + 1);
+}
+
+#[test]
+fn i17_only_a_crashed_owner_that_is_removed_marks_a_target() {
+    use crate::buffer::ownership::NodeFate::{Missing, Removed, Returned};
+
+    let run_on = |node| RunStart {
+        may_strand_changes: true,
+        may_leave_buffer: true,
+        node: Some(node),
+        ..RESUMED
+    };
+    for (is_stopped, fates, is_marked) in [
+        (false, [Missing, Removed], true),
+        (false, [Missing, Missing], false),
+        (false, [Returned, Removed], false),
+        (true, [Removed, Removed], false),
+    ] {
+        let mut latest = tracker();
+        latest.start(definition(&["a"]), run_on(1));
+        let commits = losses::TargetCommits {
+            target: 7,
+            stream: "buf/w/1".to_owned(),
+            own: 0,
+            others: 0,
+            has_moved: false,
+        };
+        latest.compare_commits("a", commits, false);
+        if is_stopped {
+            latest.stop();
+        }
+
+        for fate in fates {
+            latest = restart(&latest, "buf/w/2");
+            latest.start(definition(&["a"]), run_on(2));
+            for (node, _) in latest.crashed_owners() {
+                assert_eq!(node, 1);
+                latest.record_fate(node, fate);
+            }
+        }
+        let marked = latest.state.lock().losses["a"].marked;
+        assert_eq!(marked.is_some(), is_marked, "{fates:?}");
+    }
 }

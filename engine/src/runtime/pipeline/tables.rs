@@ -28,6 +28,9 @@ const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 /// Minimum interval between saves that are not urgent.
 const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 
+/// How often the store is asked what has become of a crashed owner.
+const CRASHED_OWNERS_INTERVAL: Duration = Duration::from_secs(3);
+
 /// After counting dead letters, the next count waits this many times as long as it took.
 const CENSUS_PAUSE_FACTOR: u32 = 20;
 
@@ -61,6 +64,7 @@ pub(super) fn open(
     let is_ring = takeover.buffer.ring().is_some();
     let run = RunStart {
         may_leave_buffer: is_ring || (takeover.replica.is_some() && !is_replicated),
+        node: takeover.replica.as_ref().and_then(|replica| replica.node()),
         is_resumed: takeover.position.is_some(),
         may_strand_changes: plan.acknowledge == AcknowledgmentLevel::Durable && !is_replicated,
     };
@@ -72,7 +76,25 @@ pub(super) fn open(
 
 /// Updates and saves the status until the future is dropped.
 pub(super) async fn maintain(shared: Arc<PipelineShared>) -> Result<(), StopReason> {
-    tokio::try_join!(update(&shared), save_progress(&shared)).map(drop)
+    let crashed_owners = Box::pin(follow_crashed_owners(&shared));
+    tokio::try_join!(update(&shared), save_progress(&shared), crashed_owners).map(drop)
+}
+
+/// Ends once each node that has crashed with the workflow's buffer has returned or been removed (I17).
+async fn follow_crashed_owners(shared: &PipelineShared) -> Result<(), StopReason> {
+    let tables = &shared.tables;
+    loop {
+        let owners = tables.tracker.crashed_owners();
+        let Some(replica) = tables.replica().filter(|_| !owners.is_empty()) else {
+            return Ok(());
+        };
+
+        for (node, crashed_ms) in owners {
+            let fate = replica.fate_of(node, crashed_ms).await;
+            tables.tracker.record_fate(node, fate);
+        }
+        sleep(CRASHED_OWNERS_INTERVAL).await;
+    }
 }
 
 async fn save_progress(shared: &PipelineShared) -> Result<(), StopReason> {

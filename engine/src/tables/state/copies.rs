@@ -59,14 +59,16 @@ impl TrackerState {
 
         if self.may_strand_changes && self.has_moved {
             self.doubt_all(None, STRANDED_REASON);
+            self.await_previous_owner();
         }
-        if self.is_listed
+        if self.watches_targets()
             && (self.sinks != stored_sinks || self.may_strand_changes || run.may_strand_changes)
         {
             self.touch(SaveUrgency::Now);
         }
         self.may_strand_changes = run.may_strand_changes;
         self.may_leave_buffer = run.may_leave_buffer;
+        self.node = run.node;
     }
 
     /// Records which sources list a table. The copies of a new table, or of one that an earlier

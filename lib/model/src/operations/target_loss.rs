@@ -55,6 +55,8 @@ pub enum HealingObstacle {
     NoSteps,
     /// Their steps give another result now.
     OtherOutput,
+    /// A node has crashed with the file buffer, and has been removed. What the target lacks is unknown.
+    NodeRemoved,
     /// The sink does not heal its target.
     #[serde(other)]
     Disabled,
@@ -104,6 +106,9 @@ impl TargetLoss {
 impl fmt::Display for TargetLoss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.messages {
+            _ if self.obstacle == Some(HealingObstacle::NodeRemoved) => {
+                f.write_str("the target may lack acknowledged messages")?;
+            }
             Some(1) => f.write_str("the target has lost 1 message that it had committed")?,
             Some(count) => write!(
                 f,
@@ -121,6 +126,9 @@ impl fmt::Display for TargetLoss {
             (_, Some(HealingObstacle::NotRetained)) => ", and the buffer no longer has all of that",
             (_, Some(HealingObstacle::NoSteps)) => ", and the steps that they had are gone",
             (_, Some(HealingObstacle::OtherOutput)) => ", and their steps give another result now",
+            (_, Some(HealingObstacle::NodeRemoved)) => {
+                ", because a node crashed with their buffer and has been removed"
+            }
         })
     }
 }

@@ -84,6 +84,25 @@ fn i17_loss_of_the_last_commit_of_a_node_that_never_returns_is_marked() {
 }
 
 #[test]
+fn i17_target_is_marked_once_a_crashed_owner_is_removed() {
+    with_cluster("durable", |cluster, _, expect| {
+        let first = cluster.wait_for_owner();
+        cluster.nodes[first].take().unwrap().kill();
+        let second = cluster.wait_for_owner();
+        send(cluster, r#"{"n":2}"#);
+        expect("1 2");
+        assert!(loss_on(cluster, second).is_null());
+
+        let removal = format!("/api/cluster/nodes/{}/remove", NAMES[first]);
+        cluster.post(&removal, &json!({}));
+        wait_for("the mark", || loss_on(cluster, second) == "marked");
+        let status = cluster.get(cluster.running_node(second), STATUS);
+        let obstacle = &status["sinks"][0]["target_loss"]["obstacle"];
+        assert_eq!(obstacle, "node_removed");
+    });
+}
+
+#[test]
 fn i17_former_owner_reports_a_loss_that_its_backlog_would_hide() {
     with_cluster("durable", |cluster, sql, expect| {
         let first = cluster.wait_for_owner();

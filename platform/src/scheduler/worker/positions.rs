@@ -10,7 +10,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
 use hermod_engine::{
     OwnerFenced, PositionReplica,
-    internal::{BacklogKeys, FormerOffset},
+    internal::{BacklogKeys, FormerOffset, NodeFate},
 };
 use hermod_replication::BufferGroup;
 use hermod_sdk::{Position, SourceOpener};
@@ -238,6 +238,14 @@ impl PositionReplica for StoreReplica {
 
     async fn forget_offset(&self, offset: &FormerOffset) {
         former_offsets::forget(&self.context, offset).await;
+    }
+
+    fn node(&self) -> Option<u64> {
+        Some(self.context.owner.node)
+    }
+
+    async fn fate_of(&self, node: u64, crashed_ms: u64) -> NodeFate {
+        former_offsets::fate_of(&self.context, node, crashed_ms).await
     }
 
     async fn wait_for_previous_owners(&self, stream: &str) {
