@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hermod_engine::internal::{FormerOffset, NodeFate, OffsetFinding};
+use hermod_engine::internal::{FormerOffset, OffsetFinding};
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreObject, StoreTransaction,
     registry::RegistryError,
@@ -11,11 +11,7 @@ use serde_json::json;
 use tokio::time::timeout;
 
 use crate::{
-    base::{node_id::hex, worker_record::millis},
-    cluster::{
-        members::is_member,
-        tombstones::{self, TombstoneError},
-    },
+    cluster::tombstones::{self, TombstoneError},
     context::PlatformContext,
 };
 
@@ -116,26 +112,6 @@ pub(super) async fn forget(context: &PlatformContext, offset: &FormerOffset) {
             sink = offset.sink,
             "cannot remove a former owner's report, so its loss may be marked again"
         );
-    }
-}
-
-/// Returns whether a node that has crashed can still report its offsets.
-pub(super) async fn fate_of(context: &PlatformContext, node: u64, crashed_ms: u64) -> NodeFate {
-    let Ok(Ok(workers)) = timeout(STORE_TIMEOUT, context.registry().workers()).await else {
-        return NodeFate::Missing;
-    };
-
-    // The crash was noticed by another clock than the store's.
-    let recent_ms = context
-        .store()
-        .now_ms()
-        .saturating_sub(millis(context.ttl) / 2);
-    let returned_ms = Some(crashed_ms.max(recent_ms));
-    let id = Some(hex(node));
-    match workers.iter().find(|(_, worker)| worker.node == id) {
-        Some((_, worker)) if worker.seen_ms > returned_ms => NodeFate::Returned,
-        Some((_, worker)) if is_member(context, worker) => NodeFate::Missing,
-        _ => NodeFate::Removed,
     }
 }
 

@@ -20,6 +20,13 @@ const OUTAGE_KEYS: usize = 3;
 const PROBE_INTERVAL_INITIAL: Duration = Duration::from_millis(250);
 const PROBE_INTERVAL_MAX: Duration = Duration::from_mins(1);
 
+/// I13: outages that follow each other this closely are probably one run of failing keys amid healthy ones.
+const RELAPSE_WITHIN: Duration = Duration::from_secs(30);
+
+/// So each of them tries twice as many new keys at once as the last, within these bounds.
+const QUICK_PROBES_MIN: u32 = 16;
+const QUICK_PROBES_MAX: u32 = 256;
+
 /// The failures of one request.
 #[derive(Clone, Debug)]
 pub(crate) struct RetryHistory {
@@ -99,6 +106,9 @@ pub(super) struct DestinationHealth {
     outage: Option<DestinationOutage>,
     /// The total length of the outages that have ended.
     downtime: Duration,
+    /// When the last of them did, and how many quick probes it had begun with.
+    outage_ended: Option<Instant>,
+    quick_probes: u32,
 }
 
 /// Failures with no success or rejection between them.
@@ -128,6 +138,8 @@ struct DestinationOutage {
     /// The next probe of each [`AttemptKind`]. A few failing keys can look like an outage, and their
     /// backoff must not delay the new message that would disprove it.
     probes: [(Instant, Backoff); 2],
+    /// How many more first attempts need not wait for their turn.
+    quick_probes: u32,
 }
 
 impl DestinationHealth {
@@ -144,6 +156,8 @@ impl DestinationHealth {
             suspected_since: None,
             outage: None,
             downtime: Duration::ZERO,
+            outage_ended: None,
+            quick_probes: 0,
         }
     }
 
@@ -162,7 +176,9 @@ impl DestinationHealth {
     }
 
     pub(super) fn next_probe(&self, kind: AttemptKind) -> Option<Instant> {
-        Some(self.outage.as_ref()?.probes[kind as usize].0)
+        let outage = self.outage.as_ref()?;
+        let is_quick = kind == AttemptKind::First && outage.quick_probes > 0;
+        (!is_quick).then_some(outage.probes[kind as usize].0)
     }
 
     pub(super) fn probe_now(&mut self, now: Instant) {
@@ -180,7 +196,13 @@ impl DestinationHealth {
     }
 
     pub(super) fn record_start(&mut self, kind: AttemptKind, now: Instant) {
-        if let Some(outage) = &mut self.outage {
+        let Some(outage) = &mut self.outage else {
+            return;
+        };
+
+        if kind == AttemptKind::First && outage.quick_probes > 0 {
+            outage.quick_probes -= 1;
+        } else {
             let (due, backoff) = &mut outage.probes[kind as usize];
             *due = now + backoff.next_delay();
         }
@@ -190,6 +212,7 @@ impl DestinationHealth {
         self.successes += 1;
         self.end_streak();
         if self.outage.take().is_some() {
+            self.outage_ended = Some(now);
             self.record_recovery(now);
         }
         self.suspected_since = None;
@@ -240,11 +263,20 @@ impl DestinationHealth {
         let key = key.filter(|_| !self.is_serial);
         self.record_suspicion(key, now);
         if self.unexplained_failures.add(key) {
+            let is_relapse = key.is_some()
+                && (self.outage_ended).is_some_and(|ended| now - ended < RELAPSE_WITHIN);
+            self.quick_probes = if is_relapse {
+                (self.quick_probes * 2).clamp(QUICK_PROBES_MIN, QUICK_PROBES_MAX)
+            } else {
+                0
+            };
+
             let mut backoff = self.probe_backoff;
             let due = now + backoff.next_delay();
             self.outage = Some(DestinationOutage {
                 since: now,
                 probes: [(due, self.probe_backoff); 2],
+                quick_probes: self.quick_probes,
             });
         }
     }

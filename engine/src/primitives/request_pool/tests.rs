@@ -124,3 +124,36 @@ fn i14_an_outage_outlasts_another_nodes_recovery() {
     let blame = sim.pool.proven_blame(&history, sim.now);
     assert_eq!(blame, Some(Duration::ZERO));
 }
+
+#[test]
+fn i13_outages_between_successes_try_ever_more_new_keys_at_once() {
+    let mut simulated = SimulatedPool::new();
+    let table = [
+        (1, 0),
+        (1, 16),
+        (1, 32),
+        (1, 64),
+        (1, 128),
+        (1, 256),
+        (1, 256),
+        (30, 0),
+    ];
+
+    for (healthy_seconds, expected) in table {
+        simulated.now += Duration::from_secs(healthy_seconds);
+        for key in 0..5 {
+            simulated.fail(key, &mut history(), FailureClass::Uncertain);
+        }
+
+        let SimulatedPool { pool, now } = &mut simulated;
+        assert!(pool.next_start(AttemptKind::Retry).unwrap() > *now);
+        let mut tried = 0;
+        while pool.next_start(AttemptKind::First).unwrap() <= *now {
+            pool.start(AttemptKind::First, 1, *now);
+            pool.release();
+            tried += 1;
+        }
+        assert_eq!(tried, expected);
+        pool.record_success(*now, *now);
+    }
+}

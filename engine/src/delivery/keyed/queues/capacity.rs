@@ -61,8 +61,8 @@ pub(super) struct QueueCapacity {
     cached_max: Tally,
     /// How many records do not count toward the look-ahead.
     exempt: usize,
-    /// Set during a search.
-    loan: Option<SearchLoan>,
+    is_searching: bool,
+    loan: SearchLoan,
 }
 
 /// A sink's part of [`SEARCH_BYTES`], which is returned when it is dropped.
@@ -90,7 +90,8 @@ impl QueueCapacity {
             unparked_max: cache,
             cached_max: cache,
             exempt: 0,
-            loan: None,
+            is_searching: false,
+            loan: SearchLoan { bytes: 0 },
         };
         capacity.resize(ReadAhead::Full);
         capacity
@@ -109,14 +110,14 @@ impl QueueCapacity {
             self.unparked_max.bytes = STALLED_BYTES_MAX.max(record_bytes * STALLED_RECORDS_MIN);
         }
 
-        if read_ahead == ReadAhead::Search {
-            self.loan.get_or_insert(SearchLoan { bytes: 0 });
-        } else {
-            self.loan = None;
+        // What a search has read stays in memory until it is delivered.
+        self.is_searching = read_ahead == ReadAhead::Search;
+        if !self.is_searching {
+            self.loan.shrink_to(self.search_bytes());
         }
     }
 
-    /// Leaves out the records that consumers hold. With `has_spare`, so are many that must stay in memory.
+    /// Looks past the records that consumers hold. `has_spare` allows more messages that must stay in memory.
     pub(super) fn exempt(&mut self, records: usize, has_spare: bool) {
         self.exempt = records;
         self.spare_bytes = if has_spare {
@@ -135,7 +136,7 @@ impl QueueCapacity {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        let is_lent = (self.loan.as_ref()).is_some_and(|loan| self.search_bytes() < loan.bytes);
+        let is_lent = self.is_searching && self.search_bytes() < self.loan.bytes;
         self.unparked.records >= self.unparked_max.records
             || (self.unparked.bytes >= self.unparked_max.bytes && !is_lent)
             || self.is_cache_full()
@@ -148,16 +149,12 @@ impl QueueCapacity {
     /// Makes room for a search, if the other sinks have left enough. Returns whether there is some.
     pub(super) fn borrow(&mut self) -> bool {
         let needed = self.search_bytes();
-        let Some(loan) = &mut self.loan else {
-            return false;
-        };
-
-        while loan.bytes <= needed && loan.grow() {}
+        while self.is_searching && self.loan.bytes <= needed && self.loan.grow() {}
         !self.is_full()
     }
 
     pub(super) fn add(&mut self, record: &mut QueuedRecord) {
-        if self.loan.is_some() {
+        if self.is_searching {
             record.unload();
         }
 
@@ -228,10 +225,17 @@ impl SearchLoan {
         }
         is_granted
     }
+
+    fn shrink_to(&mut self, bytes: usize) {
+        if bytes < self.bytes {
+            SEARCH_BYTES.fetch_add(self.bytes - bytes, Relaxed);
+            self.bytes = bytes;
+        }
+    }
 }
 
 impl Drop for SearchLoan {
     fn drop(&mut self) {
-        SEARCH_BYTES.fetch_add(self.bytes, Relaxed);
+        self.shrink_to(0);
     }
 }

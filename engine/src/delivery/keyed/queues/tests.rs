@@ -80,5 +80,7 @@ fn i9_searching_sinks_share_their_memory_and_return_it() {
     assert_eq!(first.keys() / 1_000, 41);
     assert_eq!(search().keys() / 1_000, 20);
     first.resize(ReadAhead::Stalled);
+    assert_eq!(search().keys() / 1_000, 20);
+    drop(first);
     assert_eq!(search().keys() / 1_000, 41);
 }
