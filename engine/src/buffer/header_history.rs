@@ -1,20 +1,20 @@
 //! Which headers the sources have stored with the messages of a buffer.
 //!
 //! A header can become the key of waiting messages only if they have it (I13). The register is JSON: the
-//! patterns of the stored headers, by the first sequence number that they applied to.
+//! patterns of each source, by the first sequence number that they applied to.
 
 use std::{collections::BTreeMap, ops::Range};
 
 use hermod_wal::{Batch, Log};
 
-use crate::storage::keys;
+use crate::{plan::StoredHeaders, storage::keys};
 
 /// A register holds 64 KiB. With a longer history, no header counts as stored.
 const BYTES_MAX: usize = 60 << 10;
 
 #[derive(Default)]
 pub(crate) struct HeaderHistory {
-    changes: BTreeMap<u64, Vec<String>>,
+    changes: BTreeMap<u64, StoredHeaders>,
 }
 
 impl HeaderHistory {
@@ -26,10 +26,11 @@ impl HeaderHistory {
         }
     }
 
-    /// Returns the patterns with which a message was ingested.
-    pub(crate) fn patterns_at(&self, seq: u64) -> &[String] {
+    /// Returns the headers that were stored with a message.
+    pub(crate) fn headers_at(&self, seq: u64) -> &StoredHeaders {
+        static NONE: StoredHeaders = StoredHeaders(BTreeMap::new());
         let latest = self.changes.range(..=seq).next_back();
-        latest.map_or(&[], |(_, patterns)| patterns)
+        latest.map_or(&NONE, |(_, headers)| headers)
     }
 
     /// Returns the first sequence number of each change.
@@ -37,15 +38,15 @@ impl HeaderHistory {
         self.changes.keys().copied()
     }
 
-    /// Applies new patterns after a backlog, and forgets those that ended before it.
-    pub(crate) fn continue_with(&mut self, patterns: &[String], backlog: &Range<u64>) {
+    /// Applies new settings after a backlog, and forgets those that ended before it.
+    pub(crate) fn continue_with(&mut self, headers: &StoredHeaders, backlog: &Range<u64>) {
         let begun = self.changes.range(..=backlog.start).next_back();
         let first = begun.map_or(0, |(from, _)| *from);
         self.changes
             .retain(|from, _| (first..backlog.end).contains(from));
 
-        if self.patterns_at(backlog.end) != patterns {
-            self.changes.insert(backlog.end, patterns.to_vec());
+        if self.headers_at(backlog.end) != headers {
+            self.changes.insert(backlog.end, headers.clone());
         }
     }
 

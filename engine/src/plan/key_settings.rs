@@ -21,6 +21,10 @@ pub(crate) struct KeySettings {
     pub(crate) sources: BTreeMap<String, SourceKey>,
 }
 
+/// The entries of the metadata in which sources store headers, by the ID of each source's step.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StoredHeaders(pub(crate) BTreeMap<String, Vec<String>>);
+
 /// Where one source finds the key of a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -84,16 +88,28 @@ fn header_entry(header: &str) -> String {
     format!("header_{}", header.to_ascii_lowercase().replace('-', "_"))
 }
 
+/// The step of a workflow's only source may have been renamed.
+fn of_step<'a, T>(by_step: &'a BTreeMap<String, T>, step: &str) -> Option<&'a T> {
+    let only = by_step.values().next().filter(|_| by_step.len() == 1);
+    by_step.get(step).or(only)
+}
+
+impl StoredHeaders {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.values().all(Vec::is_empty)
+    }
+
+    fn has(&self, step: &str, entry: &str) -> bool {
+        let mut patterns = of_step(&self.0, step).into_iter().flatten();
+        patterns.any(|pattern| {
+            (pattern.strip_suffix('*')).map_or(pattern == entry, |start| entry.starts_with(start))
+        })
+    }
+}
+
 impl KeySettings {
-    /// Returns whether these settings can be applied to the messages that others have accepted, whose
-    /// sources have [stored](stored_headers) some headers.
-    pub(crate) fn can_rekey(&self, accepted_with: &Self, stored_headers: &[String]) -> bool {
-        let is_stored = |entry: &str| {
-            (stored_headers.iter()).any(|pattern| {
-                (pattern.strip_suffix('*'))
-                    .map_or(pattern == entry, |start| entry.starts_with(start))
-            })
-        };
+    /// Returns whether these settings can be applied to the messages that others have accepted.
+    pub(crate) fn can_rekey(&self, accepted_with: &Self, headers: &StoredHeaders) -> bool {
         let is_known = |(step, key): (&String, &SourceKey)| match key {
             _ if accepted_with
                 .of_source(step)
@@ -104,7 +120,8 @@ impl KeySettings {
             SourceKey::Field(_) | SourceKey::Metadata(_) => true,
             // Messages without a key make all later ones wait anyway.
             SourceKey::Header(entry) => {
-                is_stored(entry) || accepted_with.of_source(step) == Some(&SourceKey::Default)
+                headers.has(step, entry)
+                    || accepted_with.of_source(step) == Some(&SourceKey::Default)
             }
             SourceKey::Default | SourceKey::Unstored(_) => false,
         };
@@ -141,14 +158,11 @@ impl KeySettings {
         }
     }
 
-    /// The step of a workflow's only source may have been renamed.
     fn of_source(&self, step: &str) -> Option<&SourceKey> {
         if self.fingerprint == 0 {
             return Some(&SourceKey::Default);
         }
-
-        let only = (self.sources.values().next()).filter(|_| self.sources.len() == 1);
-        self.sources.get(step).or(only)
+        of_step(&self.sources, step)
     }
 }
 
@@ -174,13 +188,20 @@ mod tests {
     fn i13_only_stored_data_gives_waiting_messages_a_new_key() {
         let before = settings(&json!({"key_field": "id"}));
         let config = json!({"include_headers": ["X-Shop", "X-Tenant-*"]});
-        let stored = stored_headers(config.as_object().unwrap());
+        let stored_by = |step: &str, other: &str| {
+            let patterns = stored_headers(config.as_object().unwrap());
+            StoredHeaders([(step.to_owned(), patterns), (other.to_owned(), Vec::new())].into())
+        };
+        let stored = stored_by("in", "other");
 
         for (header, is_stored) in [("x-shop", true), ("X-Tenant-Id", true), ("X-Shops", false)] {
             let after = settings(&json!({"key_header": header}));
             assert_eq!(after.can_rekey(&before, &stored), is_stored, "{header}");
+            assert!(!after.can_rekey(&before, &stored_by("other", "in")));
         }
-        assert!(settings(&json!({"key_field": "other"})).can_rekey(&before, &[]));
+        assert!(
+            settings(&json!({"key_field": "other"})).can_rekey(&before, &StoredHeaders::default())
+        );
         assert!(!KeySettings::default().can_rekey(&before, &stored));
     }
 

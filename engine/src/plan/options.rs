@@ -3,7 +3,7 @@
 use hermod_sdk::Text;
 use serde::{Deserialize, Serialize};
 
-use super::{KeySettings, LanePlan};
+use super::{KeySettings, LanePlan, StoredHeaders};
 
 /// Options that apply to a whole workflow.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub(crate) struct WorkflowOptions {
     pub(crate) isolates_keys: bool,
     pub(crate) key_settings: KeySettings,
     /// The headers that the sources store with each message, in edition 3.
-    pub(crate) stored_headers: Vec<String>,
+    pub(crate) stored_headers: StoredHeaders,
     /// How many tables have a status, if not the default.
     pub(crate) max_tables: Option<usize>,
     pub(crate) checks: SafetyChecks,

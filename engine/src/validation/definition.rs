@@ -25,7 +25,7 @@ use crate::{
     plan::BufferLocation,
     plan::{
         BufferPlan, ConnectorCatalog, DeliveryPlan, DocumentSection, ExecutionPlan, KeySettings,
-        SinkOptions, SinkPlan, SourceKey, SourcePlan, StepDocument, UnparsedKeys,
+        SinkOptions, SinkPlan, SourceKey, SourcePlan, StepDocument, StoredHeaders, UnparsedKeys,
         ValidatedWorkflow, ValidationReport,
     },
 };
@@ -230,9 +230,24 @@ fn set_key_options(
     options.key_settings = key_settings(sources, steps);
     options.isolates_keys = edition.isolates_keys();
     if edition.isolates_keys() {
-        let stored = sources.iter().flat_map(|it| &it.settings.stored_headers);
-        options.stored_headers = stored.cloned().collect();
+        options.stored_headers = stored_headers(sources, steps);
     }
+}
+
+fn stored_headers(
+    sources: &[DeclaredConnector<SourcePlan>],
+    steps: &[&StepDocument],
+) -> StoredHeaders {
+    let patterns = |step: &&StepDocument| {
+        let is_own = |id: &str| step.kind == "source" && step.ref_id == id;
+        let source = sources.iter().find(|source| is_own(&source.id))?;
+        Some((step.id.clone(), source.settings.stored_headers.clone()))
+    };
+    let headers = StoredHeaders(steps.iter().filter_map(patterns).collect());
+    if headers.is_empty() {
+        return StoredHeaders::default();
+    }
+    headers
 }
 
 fn key_settings(sources: &[DeclaredConnector<SourcePlan>], steps: &[&StepDocument]) -> KeySettings {

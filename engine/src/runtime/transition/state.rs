@@ -159,9 +159,8 @@ impl BacklogState {
 
     /// Returns whether new settings would give keys that cannot be computed to some messages from `oldest` on.
     pub(super) fn hides_keys(&self, settings: &KeySettings, oldest: u64) -> bool {
-        let is_known = |seq: u64| {
-            settings.can_rekey(self.keys.settings_at(seq), self.headers.patterns_at(seq))
-        };
+        let is_known =
+            |seq: u64| settings.can_rekey(self.keys.settings_at(seq), self.headers.headers_at(seq));
         let changes = self.keys.changes().chain(self.headers.changes());
         let mut starts = changes.filter(|from| *from > oldest).chain([oldest]);
 

@@ -228,7 +228,7 @@ fn hidden_keys(edit: &EditCircumstances<'_>) -> Option<String> {
             && (edit.state).hides_keys(&edit.plan.options.key_settings, backlog.oldest);
         is_held.then(|| {
             format!(
-                "messages that wait for `{}` lack the source's new key, so all keys would wait for them",
+                "messages that wait for `{}` may lack the source's new key, and all keys would wait for them",
                 sink.id
             )
         })
