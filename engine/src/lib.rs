@@ -111,7 +111,7 @@ pub use validation::{TestOutcome, WorkflowTestResults, run_tests};
 pub mod internal {
     pub use crate::buffer::former_offsets::{FormerOffset, OffsetFinding};
     pub use crate::buffer::orphaned::orphan_scope;
-    pub use crate::buffer::ownership::{BacklogKeys, NodeFate};
+    pub use crate::buffer::ownership::{BacklogKeys, CrashedOwner, NodeFate};
     pub use crate::buffer::tombstone::{WorkflowDeletion, WorkflowTombstone};
     pub use crate::dead_letter::replay_tally::{AutomaticReplay, ReplayTrigger};
     pub use crate::delivery::ServiceEvidence;

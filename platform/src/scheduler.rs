@@ -4,6 +4,7 @@
 pub(crate) mod backlogs;
 pub(crate) mod buffer_choice;
 pub(crate) mod cluster_status;
+mod crashed_owners;
 pub(crate) mod deletion;
 mod discarded_buffers;
 pub(crate) mod edits;

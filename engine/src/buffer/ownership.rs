@@ -154,12 +154,23 @@ pub trait PositionReplica: Send + Sync + 'static {
         None
     }
 
-    /// Returns what has become of a node whose crash was noticed at some time. No release promises this.
+    /// Returns what has become of a previous owner. No release promises this.
     #[doc(hidden)]
-    async fn fate_of(&self, node: u64, crashed_ms: u64) -> NodeFate {
-        let _ = (node, crashed_ms);
+    async fn fate_of(&self, owner: &CrashedOwner) -> NodeFate {
+        let _ = owner;
         NodeFate::Missing
     }
+}
+
+/// A node that has crashed with a workflow's buffer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CrashedOwner {
+    /// Its ID in the store.
+    pub node: u64,
+    /// The buffer's name.
+    pub stream: String,
+    /// When a next owner noticed the crash, in milliseconds since the Unix epoch.
+    pub noticed_ms: u64,
 }
 
 /// What has become of a node since it crashed.
@@ -167,9 +178,9 @@ pub trait PositionReplica: Send + Sync + 'static {
 pub enum NodeFate {
     /// It may still return.
     Missing,
-    /// It has run again, with its disk.
+    /// It has run again, and delivered what the buffer had.
     Returned,
-    /// It has been removed, or replaced by one with another disk.
+    /// It has been removed or replaced, or its backlog has been declared lost.
     Removed,
 }
 

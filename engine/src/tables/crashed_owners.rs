@@ -6,48 +6,63 @@
 use hermod_model::operations::{HealingObstacle, TargetLoss, TargetLossState};
 
 use super::{SaveUrgency, TableTracker, losses::now_ms, state::TrackerState};
-use crate::buffer::ownership::NodeFate;
+use crate::buffer::ownership::{CrashedOwner, NodeFate};
+
+/// I9: beyond this many missing nodes, the oldest counts as removed.
+const CRASHED_OWNERS_MAX: usize = 16;
 
 impl TableTracker {
-    /// Returns the nodes that have yet to return, each with when its crash was noticed.
-    pub(crate) fn crashed_owners(&self) -> Vec<(u64, u64)> {
-        let state = self.state.lock();
-        state.crashed_owners.clone().into_iter().collect()
+    /// Returns the nodes that have yet to return.
+    pub(crate) fn crashed_owners(&self) -> Vec<CrashedOwner> {
+        self.state.lock().crashed_owners.clone()
     }
 
     /// Stops waiting for one of them, unless it is still missing.
-    pub(crate) fn record_fate(&self, node: u64, fate: NodeFate) {
-        if fate == NodeFate::Missing {
-            return;
-        }
-
+    pub(crate) fn record_fate(&self, owner: &CrashedOwner, fate: NodeFate) {
         let mut state = self.state.lock();
-        state.crashed_owners.remove(&node);
-        state.touch(SaveUrgency::Now);
-        if fate == NodeFate::Removed {
-            let mut loss = TargetLoss::new(TargetLossState::Marked, now_ms());
-            loss.obstacle = Some(HealingObstacle::NodeRemoved);
-            for sink in state.sinks_with_commits() {
-                state.mark_loss(&sink, loss);
-            }
+        match fate {
+            NodeFate::Missing => return,
+            NodeFate::Returned => {}
+            // A renamed sink is known only once it has connected.
+            NodeFate::Removed if state.sinks_with_commits().is_empty() => return,
+            NodeFate::Removed => state.mark_removed_owner(),
         }
+        state.crashed_owners.retain(|other| other != owner);
+        state.touch(SaveUrgency::Now);
     }
 }
 
 impl TrackerState {
     /// Notes that the previous run has crashed, and that this one does not have its buffer.
-    pub(super) fn await_previous_owner(&mut self) {
-        if let Some(node) = self
-            .node
-            .filter(|_| self.watches_targets() && !self.is_listed)
-        {
-            self.crashed_owners.insert(node, now_ms());
+    pub(super) fn await_previous_owner(&mut self, was_watching: bool) {
+        let previous = self.node.zip(self.former_stream.clone());
+        let Some((node, stream)) = previous.filter(|_| was_watching && !self.is_listed) else {
+            return;
+        };
+
+        self.crashed_owners.push(CrashedOwner {
+            node,
+            stream,
+            noticed_ms: now_ms(),
+        });
+        self.touch(SaveUrgency::Now);
+        if self.crashed_owners.len() > CRASHED_OWNERS_MAX {
+            self.crashed_owners.remove(0);
+            self.mark_removed_owner();
         }
     }
 
     /// Returns whether the next run must learn of a crash, because some target is watched.
     pub(super) fn watches_targets(&self) -> bool {
         self.is_listed || !self.sinks_with_commits().is_empty()
+    }
+
+    fn mark_removed_owner(&mut self) {
+        let mut loss = TargetLoss::new(TargetLossState::Marked, now_ms());
+        loss.obstacle = Some(HealingObstacle::NodeRemoved);
+        for sink in self.sinks_with_commits() {
+            self.mark_loss(&sink, loss);
+        }
     }
 
     /// Returns the sinks whose offsets are compared across buffers.

@@ -19,8 +19,8 @@ use super::{
     losses::{SinkLosses, TargetLossEvent},
     stored::{ConfirmedOffset, StoredTables, TableRecord},
 };
-use crate::primitives::clock;
 use crate::tables::timeline::{TableTimelineEntry, TableTimelineKind};
+use crate::{buffer::ownership::CrashedOwner, primitives::clock};
 
 /// Maximum number of timeline entries that wait to be taken (I9). The oldest are dropped.
 const TIMELINE_MAX: usize = 10_000;
@@ -54,10 +54,10 @@ pub(super) struct TrackerState {
     pub(super) may_strand_changes: bool,
     pub(super) may_leave_buffer: bool,
     pub(super) node: Option<u64>,
-    pub(super) crashed_owners: BTreeMap<u64, u64>,
+    pub(super) crashed_owners: Vec<CrashedOwner>,
     pub(super) has_newer_commits: bool,
-    /// Whether the previous run had another buffer.
-    has_moved: bool,
+    /// The buffer of the previous run, if that was another.
+    pub(super) former_stream: Option<String>,
     /// Whether the source has reached its end, so that no further listing follows.
     has_source_ended: bool,
     /// Whether rows that are written after their snapshot has ended still add to its count.
@@ -99,10 +99,11 @@ impl TrackerState {
         self.may_strand_changes = stored.may_strand_changes;
         self.node = stored.node;
         self.crashed_owners = stored.crashed_owners;
-        self.has_moved = stored.stream != self.stream;
+        let has_moved = stored.stream != self.stream;
+        self.former_stream = has_moved.then_some(stored.stream);
 
         for (name, mut record) in stored.tables {
-            record.snapshot.resume(!self.has_moved);
+            record.snapshot.resume(!has_moved);
             let divergences: Vec<_> = record.doubts().chain(record.divergences.clone()).collect();
             for divergence in divergences.iter().filter(|_| !record.is_retired) {
                 tracing::warn!(
@@ -117,11 +118,7 @@ impl TrackerState {
             let is_repairing = divergences.iter().any(|known| known.repairing);
             let entry = TableEntry {
                 is_unseen: record.is_captured || record.not_captured.is_some(),
-                inherited_dead_letters: if self.has_moved {
-                    record.dead_letters
-                } else {
-                    0
-                },
+                inherited_dead_letters: if has_moved { record.dead_letters } else { 0 },
                 repair: is_repairing.then_some(RepairProgress::Reading { after_listing: 0 }),
                 record,
                 ..TableEntry::default()

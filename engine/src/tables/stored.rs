@@ -14,6 +14,7 @@ use super::{
     losses::SinkLosses,
     snapshot::{SnapshotStage, TableSnapshot},
 };
+use crate::buffer::ownership::CrashedOwner;
 
 /// Maximum size of the stored status, compressed and uncompressed (I9).
 const COMPRESSED_BYTES_MAX: usize = 512 << 10;
@@ -42,9 +43,9 @@ pub(super) struct StoredTables {
     /// The node of that run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) node: Option<u64>,
-    /// The nodes that have crashed with such changes and not returned, each with when that was noticed.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) crashed_owners: BTreeMap<u64, u64>,
+    /// The nodes that have crashed with such changes and not returned, oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) crashed_owners: Vec<CrashedOwner>,
 }
 
 /// An offset that a sink's target has committed.

@@ -311,9 +311,9 @@ fn i17_only_a_crashed_owner_that_is_removed_marks_a_target() {
         for fate in fates {
             latest = restart(&latest, "buf/w/2");
             latest.start(definition(&["a"]), run_on(2));
-            for (node, _) in latest.crashed_owners() {
-                assert_eq!(node, 1);
-                latest.record_fate(node, fate);
+            for owner in latest.crashed_owners() {
+                assert_eq!((owner.node, &*owner.stream), (1, "buf/w/1"));
+                latest.record_fate(&owner, fate);
             }
         }
         let marked = latest.state.lock().losses["a"].marked;

@@ -19,7 +19,7 @@ use crate::{
 const REPORTS_MAX: usize = 16;
 
 /// How long a sink or the worker's loop waits for the store. Both try again later.
-const STORE_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// As checkpoints, the reports are deleted with their workflow. No source ID contains a `/`.
 fn prefix(workflow: &str, sink: &str) -> String {
@@ -113,6 +113,22 @@ pub(super) async fn forget(context: &PlatformContext, offset: &FormerOffset) {
             "cannot remove a former owner's report, so its loss may be marked again"
         );
     }
+}
+
+/// Returns whether the store has a report of a buffer, for any sink.
+pub(super) async fn is_reported(
+    context: &PlatformContext,
+    workflow: &str,
+    stream: &str,
+) -> Result<bool, RegistryError> {
+    let prefix = format!("{workflow}/former/");
+    let objects = context
+        .registry()
+        .list_by_prefix(ObjectKind::Checkpoint, &prefix, ReadConsistency::Local)
+        .await?;
+    let mut reports = (objects.iter())
+        .filter_map(|object| serde_json::from_slice::<FormerOffset>(&object.document).ok());
+    Ok(reports.any(|report| report.stream == stream))
 }
 
 async fn list(

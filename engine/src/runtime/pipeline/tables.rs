@@ -82,19 +82,18 @@ pub(super) async fn maintain(shared: Arc<PipelineShared>) -> Result<(), StopReas
 
 /// Ends once each node that has crashed with the workflow's buffer has returned or been removed (I17).
 async fn follow_crashed_owners(shared: &PipelineShared) -> Result<(), StopReason> {
-    let tables = &shared.tables;
-    loop {
-        let owners = tables.tracker.crashed_owners();
-        let Some(replica) = tables.replica().filter(|_| !owners.is_empty()) else {
-            return Ok(());
-        };
+    let tracker = &shared.tables.tracker;
+    let Some(replica) = shared.tables.replica() else {
+        return Ok(());
+    };
 
-        for (node, crashed_ms) in owners {
-            let fate = replica.fate_of(node, crashed_ms).await;
-            tables.tracker.record_fate(node, fate);
+    while !tracker.crashed_owners().is_empty() {
+        for owner in tracker.crashed_owners() {
+            tracker.record_fate(&owner, replica.fate_of(&owner).await);
         }
         sleep(CRASHED_OWNERS_INTERVAL).await;
     }
+    Ok(())
 }
 
 async fn save_progress(shared: &PipelineShared) -> Result<(), StopReason> {

@@ -20,9 +20,7 @@ use crate::{
 #[derive(Debug, thiserror::Error)]
 pub enum LossDecisionError {
     /// The status shows no such loss.
-    #[error(
-        "the sink's target has no loss that awaits this decision. A marked loss can only be accepted"
-    )]
+    #[error("the sink's target has no loss that awaits this decision. See the workflow's status")]
     NoLoss,
     /// It takes effect, but may have to be made again after a restart.
     #[error("{0}")]

@@ -38,6 +38,7 @@ impl TrackerState {
         }
         self.unwritten_sinks
             .retain(|sink| self.sinks.contains_key(sink));
+        let was_watching = self.watches_targets();
         self.pass_on_losses(|sink| !stored_sinks.contains_key(sink));
         self.definition = definition;
 
@@ -57,9 +58,9 @@ impl TrackerState {
             }
         }
 
-        if self.may_strand_changes && self.has_moved {
+        if self.may_strand_changes && self.former_stream.is_some() {
             self.doubt_all(None, STRANDED_REASON);
-            self.await_previous_owner();
+            self.await_previous_owner(was_watching);
         }
         if self.watches_targets()
             && (self.sinks != stored_sinks || self.may_strand_changes || run.may_strand_changes)

@@ -127,7 +127,7 @@ impl fmt::Display for TargetLoss {
             (_, Some(HealingObstacle::NoSteps)) => ", and the steps that they had are gone",
             (_, Some(HealingObstacle::OtherOutput)) => ", and their steps give another result now",
             (_, Some(HealingObstacle::NodeRemoved)) => {
-                ", because a node crashed with their buffer and has been removed"
+                ", because a node crashed with their buffer and will not return"
             }
         })
     }

@@ -1,7 +1,7 @@
 //! The previews of the actions that end a failure.
 
 use hermod_model::{
-    operations::{Remedy, TargetLoss, TargetLossState},
+    operations::{HealingObstacle, Remedy, TargetLoss, TargetLossState},
     resources::{ActionEffect, ActionPreview},
 };
 
@@ -91,6 +91,10 @@ fn effect(sink: &ExtendedSinkState, remedy: Remedy) -> ActionEffect {
 }
 
 fn describe(loss: TargetLoss) -> String {
+    if loss.obstacle == Some(HealingObstacle::NodeRemoved) {
+        return "the messages that may have been lost with a node".to_owned();
+    }
+
     let messages = loss.messages.map_or_else(
         || "messages".to_owned(),
         |messages| super::count(messages, "message"),
