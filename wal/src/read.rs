@@ -122,8 +122,8 @@ fn read(
     // trimmed.
     for _ in 0..8 {
         let plan = plan_read(&shared.state(), request)?;
-        let result = match plan {
-            RecordReadPlan::Empty => Ok(Vec::new()),
+        let (result, bound) = match plan {
+            RecordReadPlan::Empty => return Ok(Vec::new()),
             RecordReadPlan::Tail(slices) => {
                 // The reader has caught up, so release its segment.
                 *cursor = segments::SegmentReadCursor::default();
@@ -133,18 +133,24 @@ fn read(
                 active,
                 runs,
                 bound,
-            } => read_active(shared, request, cursor, &active, (&runs, bound)),
+            } => (
+                read_active(shared, request, cursor, &active, (&runs, bound)),
+                bound,
+            ),
             RecordReadPlan::Sealed { locator, bound } => {
                 let records = read_sealed(shared, request, cursor, &locator, bound);
                 // Records that were trimmed in the meantime may have been read as zeros.
                 if is_trimmed(&shared.state(), request) {
                     continue;
                 }
-                records
+                (records, bound)
             }
         };
         match result {
-            Ok(records) => return Ok(records),
+            Ok(records) => {
+                cursor.release_at(bound, &records);
+                return Ok(records);
+            }
             Err(SegmentReadError::Retry) => *cursor = segments::SegmentReadCursor::default(),
             Err(SegmentReadError::Fatal(error)) => return Err(error),
         }

@@ -280,7 +280,8 @@ pub(crate) fn decode(
         None
     } else {
         let offset = fields.offset();
-        let position = Position::from_bytes(&fields.bytes()?);
+        // I9: a position outlives its message, and a slice would keep the whole block in memory.
+        let position = Position::from_bytes(&Bytes::copy_from_slice(&fields.bytes()?));
         Some(position.map_err(|_| WireError::Short { at: offset })?)
     };
     let (replay, resume_point) = read_routing(&mut fields, format, flags)?;

@@ -89,11 +89,6 @@ pub(crate) fn merge(current: &mut Option<Position>, later: &Position) {
     }
 }
 
-/// Copies a position that was read from a buffer, where it keeps the whole block in memory (I9).
-pub(crate) fn detach(position: Position) -> Position {
-    Position::from_bytes(&position.to_bytes().into()).unwrap_or(position)
-}
-
 fn register_name(key: &str, part: &str) -> String {
     match part {
         "" => key.to_owned(),

@@ -21,6 +21,15 @@ pub(super) struct SegmentReadCursor {
     chunk: ReadAheadChunk,
 }
 
+impl SegmentReadCursor {
+    /// Frees what was read ahead, once all records before `bound` are read. The next ones may be long in coming.
+    pub(super) fn release_at(&mut self, bound: Seq, records: &[LogStreamRecord]) {
+        if records.last().is_some_and(|last| last.seq.next() >= bound) {
+            self.chunk = ReadAheadChunk::default();
+        }
+    }
+}
+
 impl SegmentPin for SegmentReadCursor {
     fn unpin(&mut self, segment: u64) {
         self.sealed

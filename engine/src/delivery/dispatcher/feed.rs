@@ -85,6 +85,13 @@ impl SinkFeed {
         self.try_reattach(cursor);
     }
 
+    /// I9: frees what the sink's own reader has read ahead.
+    pub(crate) fn release_reader(&mut self) {
+        if let Some((_, next)) = self.catch_up_reader {
+            self.catch_up_reader = Some((self.reader(next), next));
+        }
+    }
+
     /// Makes the rest of the latest unit of work the next one.
     pub(crate) fn put_back(&mut self, work: SinkWork) {
         self.returned = Some(work);

@@ -1,11 +1,16 @@
 //! Reads a sink's feed on demand, in a future of its own, because reading is not cancel-safe.
 
-use tokio::sync::mpsc;
+use std::time::Duration;
+
+use tokio::{sync::mpsc, time::timeout};
 
 use crate::{
     delivery::dispatcher::{SinkFeed, SinkWork},
     primitives::stop::StopReason,
 };
+
+/// For how long a sink may want no work before its reader gives up its memory.
+const READER_PATIENCE: Duration = Duration::from_secs(1);
 
 pub(super) struct FeedRequests {
     demand: mpsc::Sender<()>,
@@ -19,7 +24,7 @@ impl FeedRequests {
         let (demand, mut requests) = mpsc::channel(1);
         let (sender, work) = mpsc::channel(1);
         let read = async move {
-            while requests.recv().await.is_some()
+            while next_request(&mut requests, &mut feed).await.is_some()
                 && let Some(work) = feed.next().await?
                 && sender.send(work).await.is_ok()
             {}
@@ -51,4 +56,13 @@ impl FeedRequests {
         self.is_requested = false;
         work
     }
+}
+
+async fn next_request(requests: &mut mpsc::Receiver<()>, feed: &mut SinkFeed) -> Option<()> {
+    if let Ok(request) = timeout(READER_PATIENCE, requests.recv()).await {
+        return request;
+    }
+
+    feed.release_reader();
+    requests.recv().await
 }

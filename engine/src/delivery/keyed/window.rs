@@ -266,7 +266,7 @@ impl DeliveryWindow {
                 records,
                 split,
                 ingest_time_ms: parts[0].message.ingest_time_ms,
-                position_before: self.position_at_end.take().map(source_position::detach),
+                position_before: self.position_at_end.take(),
             };
             self.unsettled.insert(seq, message);
         }
@@ -355,24 +355,6 @@ mod tests {
             window,
             unsettled.into_iter().map(|record| record.id).collect(),
         )
-    }
-
-    #[test]
-    fn i9_a_waiting_message_keeps_no_block_of_the_buffer_in_memory() {
-        let block = bytes::Bytes::from(b"\0\0\0\0\0\0\0\0{}".to_vec());
-        let mut records = [0, 1].map(|seq| SinkRecord {
-            seq,
-            message: Message::new("m", "{}"),
-        });
-        records[0].message.position = Some(Position::from_bytes(&block).unwrap());
-
-        let progress = Arc::new(DeliveryProgress::new(&[0], None));
-        let mut window = DeliveryWindow::new(0, progress.clone());
-        let unsettled = window.extend(records.into(), &ProgressMark::at(2), |id, _| id.seq);
-        assert!(block.is_unique());
-
-        window.settle(&[unsettled[0].id]);
-        assert_eq!(progress.low().position, Position::from_bytes(&block).ok());
     }
 
     #[test]

@@ -236,3 +236,11 @@ proptest! {
         prop_assert_eq!(decode(&encoded(&envelope), &|_| None).unwrap(), envelope);
     }
 }
+
+#[test]
+fn i9_a_position_keeps_no_block_in_memory() {
+    let block = encoded(&full_envelope());
+    let position = decode(&block, &|_| None).unwrap().message.position;
+    assert!(block.is_unique());
+    assert_eq!(position, full_envelope().message.position);
+}

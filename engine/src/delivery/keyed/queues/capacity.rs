@@ -26,7 +26,7 @@ const SPARE_FACTOR: usize = 64;
 const REFERENCE_BYTES: usize = 400;
 
 /// The memory that all sinks of this process share to [search](ReadAhead::Search), as far as it is free.
-static SEARCH_BYTES: AtomicUsize = AtomicUsize::new(16 << 20);
+static SEARCH_BYTES: AtomicUsize = AtomicUsize::new(8 << 20);
 
 /// How much of that a sink takes at a time.
 const LOAN_STEP_BYTES: usize = 64 << 10;

@@ -69,7 +69,7 @@ fn i9_searching_sinks_share_their_memory_and_return_it() {
     let search = || {
         let mut queues = KeyedQueues::new(&batch, &EngineLimits::default());
         queues.resize(ReadAhead::Search);
-        for seq in 0..30_000 {
+        for seq in 0..15_000 {
             queues.push(QueuedRecord::for_test(seq, seq + 2));
         }
         assert!(queues.ready().all(|record| record.message().is_none()));
@@ -77,10 +77,10 @@ fn i9_searching_sinks_share_their_memory_and_return_it() {
     };
 
     let mut first = search();
-    assert_eq!(first.keys() / 1_000, 20);
-    assert_eq!(search().keys() / 1_000, 10);
+    assert_eq!(first.keys() / 1_000, 10);
+    assert_eq!(search().keys() / 1_000, 5);
     first.resize(ReadAhead::Stalled);
-    assert_eq!(search().keys() / 1_000, 10);
+    assert_eq!(search().keys() / 1_000, 5);
     drop(first);
-    assert_eq!(search().keys() / 1_000, 20);
+    assert_eq!(search().keys() / 1_000, 10);
 }
