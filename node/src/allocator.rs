@@ -1,6 +1,10 @@
 //! The global allocator and its options.
 
-use std::ffi::{c_int, c_long};
+use std::{
+    ffi::{c_int, c_long},
+    thread,
+    time::Duration,
+};
 
 use rustix::process::{Resource, getrlimit};
 
@@ -14,6 +18,10 @@ const PURGE_DELAY_OPTION: c_int = 15;
 /// How long freed memory is kept for reuse. That saves page faults from one batch to the next, but
 /// in mimalloc's default of a second, a sink with large batches frees a hundred megabytes.
 const PURGE_DELAY_MS: c_long = 250;
+
+/// How often memory is returned that has been free for that long, and the stack of the thread that does it.
+const PURGE_INTERVAL: Duration = Duration::from_millis(250);
+const PURGE_STACK_BYTES: usize = 128 << 10;
 
 /// Source: `mi_option_arena_purge_mult` in `mimalloc.h`. It multiplies the delay.
 const PURGE_FACTOR_OPTION: c_int = 24;
@@ -44,6 +52,24 @@ pub(crate) fn configure() {
     set_default(PURGE_DELAY_OPTION, PURGE_DELAY_MS);
     set_default(PURGE_FACTOR_OPTION, 1);
     set_default(HUGE_PAGES_OPTION, SPLIT_HUGE_PAGES);
+
+    // Without this thread, memory is only returned later.
+    let purger = thread::Builder::new().name("purge".to_owned());
+    drop(purger.stack_size(PURGE_STACK_BYTES).spawn(purge_forever));
+}
+
+/// mimalloc returns freed memory only after many further allocations, which a stalled node never makes (I9).
+#[expect(unsafe_code, reason = "calls a C function")]
+fn purge_forever() {
+    unsafe extern "C" {
+        fn mi_collect(force: bool);
+    }
+
+    loop {
+        thread::sleep(PURGE_INTERVAL);
+        // SAFETY: this is the declaration in `mimalloc.h`, and any thread may call it.
+        unsafe { mi_collect(false) };
+    }
 }
 
 /// Reserves less under the limits that count reserved memory. Must not allocate.
