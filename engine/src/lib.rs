@@ -111,7 +111,7 @@ pub use validation::{TestOutcome, WorkflowTestResults, run_tests};
 pub mod internal {
     pub use crate::buffer::former_offsets::{FormerOffset, OffsetFinding};
     pub use crate::buffer::orphaned::orphan_scope;
-    pub use crate::buffer::ownership::{BacklogKeys, CrashedOwner, NodeFate};
+    pub use crate::buffer::ownership::BacklogKeys;
     pub use crate::buffer::tombstone::{WorkflowDeletion, WorkflowTombstone};
     pub use crate::dead_letter::replay_tally::{AutomaticReplay, ReplayTrigger};
     pub use crate::delivery::ServiceEvidence;
@@ -150,6 +150,7 @@ pub mod internal {
     };
     pub use crate::runtime::takeover::handover::OtherOwners;
     pub use crate::storage::epoch::{DEFAULTS_VERSION, defaults_version};
+    pub use crate::tables::losses::{CrashedOwner, NodeFate};
     pub use crate::tables::{ended::EndedTables, losses::TargetLossEvent};
     pub use crate::validation::connection::{apply_connection, check_connection};
     pub use crate::validation::connector::reads_local_input;

@@ -17,6 +17,7 @@ use hermod_sdk::{Position, Text};
 use serde::{Deserialize, Serialize};
 
 use super::former_offsets::FormerOffset;
+use crate::tables::losses::{CrashedOwner, NodeFate};
 
 /// The right to run a workflow, derived from a lease in the metadata store.
 #[derive(Clone)]
@@ -160,28 +161,6 @@ pub trait PositionReplica: Send + Sync + 'static {
         let _ = owner;
         NodeFate::Missing
     }
-}
-
-/// A node that has crashed with a workflow's buffer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CrashedOwner {
-    /// Its ID in the store.
-    pub node: u64,
-    /// The buffer's name.
-    pub stream: String,
-    /// When a next owner noticed the crash, in milliseconds since the Unix epoch.
-    pub noticed_ms: u64,
-}
-
-/// What has become of a node since it crashed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NodeFate {
-    /// It may still return.
-    Missing,
-    /// It has run again, and delivered what the buffer had.
-    Returned,
-    /// It has been removed or replaced, or its backlog has been declared lost.
-    Removed,
 }
 
 /// The keys of all messages that a buffer has yet to deliver, even after a crash.

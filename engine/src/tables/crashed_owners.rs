@@ -5,8 +5,11 @@
 
 use hermod_model::operations::{HealingObstacle, TargetLoss, TargetLossState};
 
-use super::{SaveUrgency, TableTracker, losses::now_ms, state::TrackerState};
-use crate::buffer::ownership::{CrashedOwner, NodeFate};
+use super::{
+    SaveUrgency, TableTracker,
+    losses::{CrashedOwner, NodeFate, now_ms},
+    state::TrackerState,
+};
 
 /// I9: beyond this many missing nodes, the oldest counts as removed.
 const CRASHED_OWNERS_MAX: usize = 16;

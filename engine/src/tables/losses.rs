@@ -55,6 +55,28 @@ pub(crate) struct LostMessages {
     pub(crate) loss: TargetLoss,
 }
 
+/// A node that has crashed with a workflow's buffer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CrashedOwner {
+    /// Its ID in the store.
+    pub node: u64,
+    /// The buffer's name.
+    pub stream: String,
+    /// When a next owner noticed the crash, in milliseconds since the Unix epoch.
+    pub noticed_ms: u64,
+}
+
+/// What has become of a node since it crashed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeFate {
+    /// It may still return.
+    Missing,
+    /// It has run again, and delivered what the buffer had.
+    Returned,
+    /// It has been removed or replaced, or its backlog has been declared lost.
+    Removed,
+}
+
 /// A change in the state of a target's loss, for the timeline.
 #[derive(Clone, Debug)]
 pub struct TargetLossEvent {

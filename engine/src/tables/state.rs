@@ -16,11 +16,11 @@ use super::{
     basis::CopyDefinition,
     copy::CopyEvent,
     entry::{DEAD_LETTERS_REASON, RepairProgress, TableEntry},
-    losses::{SinkLosses, TargetLossEvent},
+    losses::{CrashedOwner, SinkLosses, TargetLossEvent},
     stored::{ConfirmedOffset, StoredTables, TableRecord},
 };
+use crate::primitives::clock;
 use crate::tables::timeline::{TableTimelineEntry, TableTimelineKind};
-use crate::{buffer::ownership::CrashedOwner, primitives::clock};
 
 /// Maximum number of timeline entries that wait to be taken (I9). The oldest are dropped.
 const TIMELINE_MAX: usize = 10_000;

@@ -11,10 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     copy::{CopyState, TableCopy},
-    losses::SinkLosses,
+    losses::{CrashedOwner, SinkLosses},
     snapshot::{SnapshotStage, TableSnapshot},
 };
-use crate::buffer::ownership::CrashedOwner;
 
 /// Maximum size of the stored status, compressed and uncompressed (I9).
 const COMPRESSED_BYTES_MAX: usize = 512 << 10;

@@ -280,7 +280,7 @@ fn i9_max_tables_limits_the_tables_with_a_status() {
 
 #[test]
 fn i17_only_a_crashed_owner_that_is_removed_marks_a_target() {
-    use crate::buffer::ownership::NodeFate::{Missing, Removed, Returned};
+    use losses::NodeFate::{Missing, Removed, Returned};
 
     let run_on = |node| RunStart {
         may_strand_changes: true,
