@@ -16,7 +16,6 @@ pub(crate) mod compaction;
 mod file;
 pub(crate) mod former_offsets;
 pub(crate) mod former_steps;
-pub(crate) mod header_history;
 pub(crate) mod intents;
 pub(crate) mod kept;
 pub(crate) mod key_history;

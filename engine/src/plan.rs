@@ -32,7 +32,9 @@ pub(crate) use graph::DECODE;
 pub use graph::{EdgeDocument, GraphDocument, StepDocument};
 pub use hermod_sdk::nearest;
 pub use key_settings::have_same_key;
-pub(crate) use key_settings::{KeySettings, SourceKey, StoredHeaders, UnknownKey, stored_headers};
+pub(crate) use key_settings::{
+    AcceptedWith, KeySettings, SourceKey, StoredHeaders, UnknownKey, stored_headers,
+};
 pub(crate) use lane_key::{LaneKey, LaneRoute};
 pub(crate) use lanes::{LANES_MAX, LanePlan, lanes_unsupported_reason};
 pub(crate) use options::{

@@ -78,6 +78,7 @@ mod snapshot_ends;
 mod source;
 mod source_status;
 mod spec;
+mod stored_header;
 mod suggest;
 mod table_status;
 pub mod temporal;
@@ -120,6 +121,12 @@ pub mod internal {
     pub use crate::size_limit::{MessageSizeLimit, mark_oversized, oversized_bytes};
     pub use crate::snapshot_ends::SnapshotEnds;
     pub use crate::view::{ViewField, ViewList};
+
+    pub mod stored_header {
+        pub use crate::stored_header::{
+            SEPARATOR, decode_text, entry_of, first_values, has_entry, is_credential,
+        };
+    }
 }
 
 pub use block::{BlockColumn, BlockEncoding, BlockStream, BlockWriteResult, RowBlock};

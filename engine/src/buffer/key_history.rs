@@ -6,12 +6,15 @@
 //!
 //! A second register has the settings themselves, as JSON, by their fingerprints.
 
+mod headers;
+
 use std::{collections::BTreeMap, ops::Range};
 
 use hermod_wal::{Batch, Log};
 
+use self::headers::HeaderHistory;
 use crate::{
-    plan::{KeySettings, SourceKey},
+    plan::{AcceptedWith, KeySettings, SourceKey, StoredHeaders},
     storage::keys,
 };
 
@@ -26,6 +29,7 @@ pub(crate) struct KeyHistory {
     initial: KeySettings,
     changes: Vec<(u64, KeySettings)>,
     may_cover_steps: bool,
+    headers: HeaderHistory,
 }
 
 impl KeyHistory {
@@ -49,6 +53,7 @@ impl KeyHistory {
             initial: KeySettings::default(),
             changes: changes.collect(),
             may_cover_steps: end.is_empty(),
+            headers: HeaderHistory::read(log, scope),
         }
     }
 
@@ -58,6 +63,26 @@ impl KeyHistory {
             .iter()
             .rfind(|(from, _)| *from <= seq)
             .map_or(&self.initial, |(_, settings)| settings)
+    }
+
+    /// Returns the settings with which a message was ingested, and the headers that were stored with it.
+    pub(crate) fn accepted_with(&self, seq: u64) -> AcceptedWith<'_> {
+        AcceptedWith {
+            keys: self.settings_at(seq),
+            headers: self.headers.headers_at(seq),
+        }
+    }
+
+    /// Returns whether new settings can be applied to all messages from `oldest` on.
+    pub(crate) fn can_rekey(&self, settings: &KeySettings, oldest: u64) -> bool {
+        let changes = self.changes().chain(self.headers.changes());
+        let mut starts = changes.filter(|from| *from > oldest).chain([oldest]);
+        starts.all(|seq| settings.can_rekey(self.accepted_with(seq)))
+    }
+
+    /// Makes no header count as stored.
+    pub(crate) fn forget_headers(&mut self) {
+        self.headers = HeaderHistory::default();
     }
 
     /// Returns the first sequence number of each change, in ascending order.
@@ -77,7 +102,14 @@ impl KeyHistory {
     }
 
     /// Applies new settings after a backlog, and forgets those that ended before it.
-    pub(crate) fn continue_with(&mut self, settings: &KeySettings, backlog: &Range<u64>) {
+    pub(crate) fn continue_with(
+        &mut self,
+        settings: &KeySettings,
+        headers: &StoredHeaders,
+        backlog: &Range<u64>,
+    ) {
+        self.headers.continue_with(headers, backlog);
+
         let begun = self
             .changes
             .partition_point(|(from, _)| *from <= backlog.start);
@@ -94,6 +126,7 @@ impl KeyHistory {
     }
 
     pub(crate) fn record(&self, scope: &str, batch: &mut Batch) {
+        self.headers.record(scope, batch);
         if self.changes.is_empty() {
             batch.unset(&keys::key_history(scope));
             batch.unset(&keys::source_keys(scope));
@@ -142,7 +175,7 @@ mod tests {
                 ..KeyHistory::default()
             };
             history.adopt_released(released, &settings(7));
-            history.continue_with(&settings(7), &(3..10));
+            history.continue_with(&settings(7), &StoredHeaders::default(), &(3..10));
 
             let found = [3, 10].map(|seq| history.settings_at(seq).fingerprint);
             assert_eq!(found, [before, 7]);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use hermod_sdk::{Message, fingerprint};
+use hermod_sdk::{Message, fingerprint, internal::stored_header};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -11,6 +11,9 @@ use super::{LaneKey, is_empty};
 
 /// The keys of a source's `config` that say what a message's key is.
 const KEY_OPTIONS: [&str; 4] = ["key", "key_field", "key_header", "key_metadata"];
+
+/// I9: for how many keys a stored header may stand. Each costs a run of the steps.
+const HEADER_KEYS_MAX: usize = 64;
 
 /// The settings of all sources.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +24,7 @@ pub(crate) struct KeySettings {
     pub(crate) sources: BTreeMap<String, SourceKey>,
 }
 
-/// The entries of the metadata in which sources store headers, by the ID of each source's step.
+/// The headers that sources store in the metadata, by the ID of each source's step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StoredHeaders(pub(crate) BTreeMap<String, Vec<String>>);
 
@@ -35,10 +38,17 @@ pub(crate) enum SourceKey {
     Field(String),
     /// In an entry of the metadata.
     Metadata(String),
-    /// In a header of the request. Some are stored in an entry of the metadata, whose name this is.
+    /// In the request's header with this lowercase name. Some are stored in the metadata.
     Header(String),
     /// In something that is not stored with the message. The number identifies it.
     Unstored(u64),
+}
+
+/// The settings with which a message was accepted.
+#[derive(Clone, Copy)]
+pub(crate) struct AcceptedWith<'a> {
+    pub(crate) keys: &'a KeySettings,
+    pub(crate) headers: &'a StoredHeaders,
 }
 
 /// The key that other settings would have given a message cannot be computed.
@@ -64,7 +74,7 @@ impl SourceKey {
                 Self::Metadata(entry.clone())
             }
             [(name, Value::String(header))] if *name == "key_header" => {
-                Self::Header(header_entry(header))
+                Self::Header(header.to_ascii_lowercase())
             }
             _ => Self::Unstored(hash),
         };
@@ -77,15 +87,20 @@ pub fn have_same_key(before: &Map<String, Value>, after: &Map<String, Value>) ->
     SourceKey::of(before) == SourceKey::of(after)
 }
 
-/// Returns the entries of the metadata in which a source stores headers. A trailing `*` matches any suffix.
+/// Returns the lowercase names of the headers that a source stores. A trailing `*` matches any suffix.
 pub(crate) fn stored_headers(config: &Map<String, Value>) -> Vec<String> {
     let patterns = config.get("include_headers").and_then(Value::as_array);
     let patterns = patterns.into_iter().flatten().filter_map(Value::as_str);
-    patterns.map(header_entry).collect()
+    patterns.map(str::to_ascii_lowercase).collect()
 }
 
-fn header_entry(header: &str) -> String {
-    format!("header_{}", header.to_ascii_lowercase().replace('-', "_"))
+fn header_keys(text: &str) -> Result<Vec<Option<Bytes>>, UnknownKey> {
+    let values = stored_header::first_values(text).take(HEADER_KEYS_MAX + 1);
+    let keys: Vec<Option<Bytes>> = values.map(Some).collect();
+    if keys.len() > HEADER_KEYS_MAX {
+        return Err(UnknownKey);
+    }
+    Ok(keys)
 }
 
 /// The step of a workflow's only source may have been renamed.
@@ -99,63 +114,59 @@ impl StoredHeaders {
         self.0.values().all(Vec::is_empty)
     }
 
-    fn has(&self, step: &str, entry: &str) -> bool {
+    fn has(&self, step: &str, header: &str) -> bool {
         let mut patterns = of_step(&self.0, step).into_iter().flatten();
-        patterns.any(|pattern| {
-            (pattern.strip_suffix('*')).map_or(pattern == entry, |start| entry.starts_with(start))
-        })
+        let is_listed = patterns.any(|pattern| {
+            (pattern.strip_suffix('*')).map_or(pattern == header, |start| header.starts_with(start))
+        });
+        is_listed && stored_header::has_entry(header)
     }
 }
 
 impl KeySettings {
     /// Returns whether these settings can be applied to the messages that others have accepted.
-    pub(crate) fn can_rekey(&self, accepted_with: &Self, headers: &StoredHeaders) -> bool {
-        let is_known = |(step, key): (&String, &SourceKey)| match key {
-            _ if accepted_with
-                .of_source(step)
-                .is_none_or(|before| before == key) =>
-            {
-                true
-            }
-            SourceKey::Field(_) | SourceKey::Metadata(_) => true,
+    pub(crate) fn can_rekey(&self, accepted_with: AcceptedWith<'_>) -> bool {
+        let AcceptedWith { keys, headers } = accepted_with;
+        let is_known = |(step, key): (&String, &SourceKey)| match (keys.of_source(step), key) {
+            (None, _) | (_, SourceKey::Field(_) | SourceKey::Metadata(_)) => true,
+            (Some(before), _) if before == key => true,
             // Messages without a key make all later ones wait anyway.
-            SourceKey::Header(entry) => {
-                headers.has(step, entry)
-                    || accepted_with.of_source(step) == Some(&SourceKey::Default)
-            }
-            SourceKey::Default | SourceKey::Unstored(_) => false,
+            (Some(SourceKey::Default), SourceKey::Header(_)) => true,
+            (_, SourceKey::Header(header)) => headers.has(step, header),
+            (_, SourceKey::Default | SourceKey::Unstored(_)) => false,
         };
-        self.fingerprint == accepted_with.fingerprint
+        self.fingerprint == keys.fingerprint
             || (!self.sources.is_empty() && self.sources.iter().all(is_known))
     }
 
-    /// Returns the key that these settings would have given a message that was accepted with others.
+    /// Returns each key that these settings may have given a message that was accepted with others.
     /// `source` is the step at which it entered, unless a stateful step or a replay has made it.
-    pub(crate) fn key_of(
+    pub(crate) fn keys_of(
         &self,
         message: &Message,
         source: Option<&str>,
-        accepted_with: &Self,
-    ) -> Result<Option<Bytes>, UnknownKey> {
-        if self.fingerprint == accepted_with.fingerprint {
-            return Ok(message.key.clone());
+        accepted_with: AcceptedWith<'_>,
+    ) -> Result<Vec<Option<Bytes>>, UnknownKey> {
+        let AcceptedWith { keys, headers } = accepted_with;
+        if self.fingerprint == keys.fingerprint {
+            return Ok(vec![message.key.clone()]);
         }
 
         let source = source.ok_or(UnknownKey)?;
-        match self.of_source(source) {
-            own @ Some(_) if own == accepted_with.of_source(source) => Ok(message.key.clone()),
-            Some(SourceKey::Field(path)) => Ok(LaneKey::Payload(path.clone()).value_of(message)),
-            Some(SourceKey::Metadata(name)) => {
-                Ok(LaneKey::Metadata(name.clone()).value_of(message))
+        let key = match self.of_source(source) {
+            own @ Some(_) if own == keys.of_source(source) => message.key.clone(),
+            Some(SourceKey::Field(path)) => LaneKey::Payload(path.clone()).value_of(message),
+            Some(SourceKey::Metadata(name)) => LaneKey::Metadata(name.clone()).value_of(message),
+            Some(SourceKey::Header(header)) => {
+                match message.metadata.get(&stored_header::entry_of(header)) {
+                    Some(text) => return header_keys(text),
+                    None if headers.has(source, header) => None,
+                    None => return Err(UnknownKey),
+                }
             }
-            Some(SourceKey::Header(name)) => {
-                // The stored text joins repeated headers, and repairs their encoding.
-                let stored = LaneKey::Metadata(name.clone()).value_of(message);
-                let exact = stored.filter(|text| text.is_ascii() && !text.contains(&b','));
-                exact.map(Some).ok_or(UnknownKey)
-            }
-            Some(SourceKey::Default | SourceKey::Unstored(_)) | None => Err(UnknownKey),
-        }
+            Some(SourceKey::Default | SourceKey::Unstored(_)) | None => return Err(UnknownKey),
+        };
+        Ok(vec![key])
     }
 
     fn of_source(&self, step: &str) -> Option<&SourceKey> {
@@ -184,25 +195,35 @@ mod tests {
         }
     }
 
+    fn stored_by(step: &str, other: &str) -> StoredHeaders {
+        let config = json!({"include_headers": ["X-Shop", "X-Tenant-*", "ce-*"]});
+        let patterns = stored_headers(config.as_object().unwrap());
+        StoredHeaders([(step.to_owned(), patterns), (other.to_owned(), Vec::new())].into())
+    }
+
     #[test]
     fn i13_only_stored_data_gives_waiting_messages_a_new_key() {
-        let before = settings(&json!({"key_field": "id"}));
-        let config = json!({"include_headers": ["X-Shop", "X-Tenant-*"]});
-        let stored_by = |step: &str, other: &str| {
-            let patterns = stored_headers(config.as_object().unwrap());
-            StoredHeaders([(step.to_owned(), patterns), (other.to_owned(), Vec::new())].into())
+        let keys = &settings(&json!({"key_field": "id"}));
+        let can_rekey = |after: &KeySettings, headers: &StoredHeaders| {
+            after.can_rekey(AcceptedWith { keys, headers })
         };
         let stored = stored_by("in", "other");
 
-        for (header, is_stored) in [("x-shop", true), ("X-Tenant-Id", true), ("X-Shops", false)] {
+        for (header, is_stored) in [
+            ("x-shop", true),
+            ("X-Tenant-Id", true),
+            ("X-Shops", false),
+            ("x_shop", false),
+            ("X-Tenant-Session", false),
+            ("ce-subject", false),
+        ] {
             let after = settings(&json!({"key_header": header}));
-            assert_eq!(after.can_rekey(&before, &stored), is_stored, "{header}");
-            assert!(!after.can_rekey(&before, &stored_by("other", "in")));
+            assert_eq!(can_rekey(&after, &stored), is_stored, "{header}");
+            assert!(!can_rekey(&after, &stored_by("other", "in")));
         }
-        assert!(
-            settings(&json!({"key_field": "other"})).can_rekey(&before, &StoredHeaders::default())
-        );
-        assert!(!KeySettings::default().can_rekey(&before, &stored));
+        let by_field = settings(&json!({"key_field": "other"}));
+        assert!(can_rekey(&by_field, &StoredHeaders::default()));
+        assert!(!can_rekey(&KeySettings::default(), &stored));
     }
 
     #[test]
@@ -211,35 +232,36 @@ mod tests {
         message.metadata.set("tenant", "acme");
         message.metadata.set("header_x_shop", "north");
         message.metadata.set("header_x_twice", "a, b");
-        let before = settings(&json!({"key_header": "X-Customer"}));
-        let key = |text: &'static str| Ok(Some(Bytes::from(text)));
+        (message.metadata).set("header_x_long", "a, ".repeat(HEADER_KEYS_MAX));
+        let before = AcceptedWith {
+            keys: &settings(&json!({"key_header": "X-Customer"})),
+            headers: &stored_by("in", "other"),
+        };
+        let keys = |texts: &[&'static str]| Ok(texts.iter().map(|it| Some((*it).into())).collect());
+        let field = |path| json!({"key_field": path});
+        let header = |name| json!({"key_header": name});
 
         let table = [
-            (json!({"key_field": "order.id"}), Some("in"), key("7")),
-            (json!({"key_field": "missing"}), Some("in"), Ok(None)),
-            (json!({"key_metadata": "tenant"}), Some("in"), key("acme")),
-            (json!({"key_header": "X-Customer"}), None, key("old")),
-            (json!({"key_header": "X-Shop"}), Some("in"), key("north")),
+            (field("order.id"), Some("in"), keys(&["7"])),
+            (field("missing"), Some("in"), Ok(vec![None])),
             (
-                json!({"key_header": "X-Twice"}),
+                json!({"key_metadata": "tenant"}),
                 Some("in"),
-                Err(UnknownKey),
+                keys(&["acme"]),
             ),
-            (json!({"key_field": "order.id"}), Some("other"), key("old")),
-            (
-                json!({"key_header": "X-Order"}),
-                Some("in"),
-                Err(UnknownKey),
-            ),
-            (json!({"key_field": "order.id"}), None, Err(UnknownKey)),
-            (
-                json!({"key_field": "order.id"}),
-                Some("renamed"),
-                Err(UnknownKey),
-            ),
+            (header("X-Customer"), None, keys(&["old"])),
+            (header("X-Shop"), Some("in"), keys(&["north"])),
+            (header("X-Twice"), Some("in"), keys(&["a", "a, b"])),
+            (header("X-Long"), Some("in"), Err(UnknownKey)),
+            (header("X-Tenant-Id"), Some("in"), Ok(vec![None])),
+            (header("X-Tenant-Session"), Some("in"), Err(UnknownKey)),
+            (header("X-Order"), Some("in"), Err(UnknownKey)),
+            (field("order.id"), Some("other"), keys(&["old"])),
+            (field("order.id"), None, Err(UnknownKey)),
+            (field("order.id"), Some("renamed"), Err(UnknownKey)),
         ];
         for (config, source, expected) in table {
-            let found = settings(&config).key_of(&message, source, &before);
+            let found = settings(&config).keys_of(&message, source, before);
             assert_eq!(found, expected, "{config} {source:?}");
         }
     }

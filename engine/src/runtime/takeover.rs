@@ -18,7 +18,6 @@ use crate::{
     buffer::{
         FileBuffer, RingBuffer, RingLimits, WorkflowBuffer,
         former_steps::FormerSteps,
-        header_history::HeaderHistory,
         key_history::KeyHistory,
         orphaned::{self, FencedBufferOutcome},
         ownership::{PositionReplica, WorkflowOwnership},
@@ -208,9 +207,12 @@ pub(crate) async fn take_over(
     transition.graphs.continue_with(&plan.graph, end);
     let mut key_history = KeyHistory::read(log.log(), &plan.id);
     key_history.adopt_released(plan.released_key_fingerprint(), &plan.options.key_settings);
-    key_history.continue_with(&plan.options.key_settings, &(oldest..end));
-    let mut headers = HeaderHistory::read(log.log(), &plan.id);
-    headers.continue_with(&plan.options.stored_headers, &(oldest..end));
+    let options = &plan.options;
+    key_history.continue_with(
+        &options.key_settings,
+        &options.stored_headers,
+        &(oldest..end),
+    );
 
     let graphs = &transition.graphs;
     let mut versions = graphs.compile(plan, &plan.id)?;
@@ -255,7 +257,6 @@ pub(crate) async fn take_over(
             recovered.record_settled(plan, &plan.id, file.name(), epoch, &cursors, batch);
             recovered.record(batch);
             key_history.record(&plan.id, batch);
-            headers.record(&plan.id, batch);
             passed.record(log.log(), plan, &plan.id, batch);
             written.record(log.log(), &plan.id, batch);
             record_transition(log.log(), &transition, &plan.id, batch);

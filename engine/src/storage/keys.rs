@@ -43,7 +43,7 @@
 //! | `routes/{workflow}` | register | since when the steps before each sink have been the same, as JSON |
 //! | `keying/{workflow}` | register | where the source's key settings changed ([`super::key_history`]) |
 //! | `source-keys/{workflow}` | register | those settings, as JSON |
-//! | `stored-headers/{workflow}` | register | where the stored headers changed ([`crate::buffer::header_history`]) |
+//! | `stored-headers/{workflow}` | register | where the stored headers changed ([`crate::buffer::key_history`]) |
 //! | `replaying/{workflow}` | register | range of the buffer that may hold undelivered replays |
 //! | `adopted/{workflow}` | register | IDs of the last chunks of dead letters received from former owners |
 //! | `idem/{workflow}` | stream | new idempotency keys ([`crate::ingest::idempotency`]) |

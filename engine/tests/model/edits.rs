@@ -169,6 +169,52 @@ fn i4_a_new_key_field_holds_only_the_keys_that_parked_messages_would_get() {
 }
 
 #[test]
+fn i13_a_new_key_header_holds_only_the_keys_that_a_waiting_message_may_have_had() {
+    let cases: [(Option<&str>, Option<&[u8]>); 5] = [
+        (None, None),
+        (Some("a, b"), Some(b"a")),
+        (Some("a, b"), Some(b"a, b")),
+        (Some("ü"), Some("ü".as_bytes())),
+        (Some("ü"), Some(b"\xfc")),
+    ];
+    for ((stored, held_key), parked_keys) in cases.into_iter().flat_map(|it| [(it, 0), (it, 8)]) {
+        let service = KeyedService::new(RequestUnit::Message, 1000);
+        let mut scenario = KeyedScenario::new(&service, 0, 4);
+        scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+        scenario.limits.parked_keys = parked_keys;
+        scenario.set_edition(3);
+        set_key_field(&mut scenario, "team");
+        scenario.set_option("stored_headers", json!({"source": ["x"]}));
+
+        let mut failing = message(0, "A").with_key("A");
+        if let Some(text) = stored {
+            failing.metadata.set("header_x", text);
+        }
+        (scenario.source).add([failing, message(10, "B").with_key("B")]);
+        service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
+        scenario.run(async |workflow| {
+            until(workflow, || service.state().accepted == [10]).await;
+            sleep(Duration::from_secs(30)).await;
+            stop(workflow).await;
+        });
+
+        scenario.set_option("key_settings", 1);
+        scenario.set_option("source_keys", json!({"source": {"header": "x"}}));
+        let mut held = message(1, "C");
+        held.key = held_key.map(Into::into);
+        (scenario.source).add([held, message(20, "D").with_key("b")]);
+        scenario.run(async |workflow| {
+            until(workflow, || service.state().accepted.contains(&20)).await;
+            sleep(Duration::from_secs(20)).await;
+            assert!(!service.state().accepted.contains(&1), "{held_key:?}");
+
+            service.fail(|_| None);
+            until(workflow, || service.state().accepted.ends_with(&[0, 1])).await;
+        });
+    }
+}
+
+#[test]
 fn i13_an_edit_holds_only_the_moved_keys_of_more_than_can_be_parked() {
     for parked_keys in [0, 2] {
         let service = KeyedService::new(RequestUnit::Message, 1000);
@@ -257,7 +303,7 @@ fn i4_a_header_that_a_failing_message_lacks_holds_all_keys_until_it_is_given_up(
         });
 
         scenario.set_option("key_settings", 1);
-        scenario.set_option("source_keys", json!({"source": {"header": "header_x"}}));
+        scenario.set_option("source_keys", json!({"source": {"header": "x"}}));
         if edition == 3 {
             // The key is unknown even if the new steps make nothing of the old messages.
             set_steps(&mut scenario, &["assert!(int!(.n) >= 20)"]);

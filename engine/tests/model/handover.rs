@@ -446,7 +446,7 @@ fn i4_a_key_header_that_a_former_owner_lacks_holds_all_keys() {
 
     let edit = |scenario: &mut KeyedScenario| {
         scenario.set_option("key_settings", 1);
-        scenario.set_option("source_keys", json!({"source": {"header": "header_x"}}));
+        scenario.set_option("source_keys", json!({"source": {"header": "x"}}));
     };
     hand_over(&service, scenario, edit, async |source, next| {
         source.add([keyed(1, "B")]);

@@ -144,17 +144,21 @@ impl EditComparison {
         while let Some((from, remaining)) = self.version.zip(self.remaining.as_mut())
             && let Some((seq, old_keys)) = remaining.pop_front_if(|(seq, _)| *seq <= chunk.last_seq)
         {
-            let outputs = (chunk.rehearsal.outputs.get(&seq)).map_or(&[][..], Vec::as_slice);
-            let mut new_keys: Vec<u64> = (outputs.iter().enumerate())
-                .map(|(part, output)| delivery.queue_of(RecordId { seq, part }, output))
-                .collect();
-            let is_barrier = new_keys != old_keys && new_keys.contains(&BARRIERS);
+            let mut new_keys: Vec<u64> = Vec::new();
+            let mut holds_all = chunk.rehearsal.unknown.contains(&seq);
+            for outputs in chunk.rehearsal.outputs_of(seq) {
+                let keys: Vec<u64> = (outputs.iter().enumerate())
+                    .map(|(part, output)| delivery.queue_of(RecordId { seq, part }, output))
+                    .collect();
+                holds_all |= keys != old_keys && keys.contains(&BARRIERS);
+                holds_all |= outputs.iter().any(|it| delivery.ordering.is_missing(it));
+                new_keys.extend(keys);
+            }
             // It is ahead in the queues of its own keys anyway.
             let own_keys: HashSet<u64> = old_keys.iter().copied().collect();
             new_keys.retain(|key| !own_keys.contains(key));
 
-            let lacks_key = outputs.iter().any(|it| delivery.ordering.is_missing(it));
-            if lacks_key || is_barrier || chunk.rehearsal.unknown.contains(&seq) {
+            if holds_all {
                 self.barriers.push((seq, old_keys));
             } else if !new_keys.is_empty() {
                 self.moves.push(BufferedMove {

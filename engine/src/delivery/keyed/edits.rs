@@ -1,7 +1,9 @@
 //! The edits that may have given a buffer's messages other keys: those of the steps, and those of the
 //! sources' settings for keys (I4). An edit is known by the first sequence number that it accepted.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, iter, sync::Arc};
+
+use hermod_sdk::Message;
 
 use crate::{
     buffer::{BufferEntry, key_history::KeyHistory},
@@ -23,9 +25,18 @@ pub(super) struct KeyEdits {
 /// What an edit would have made of earlier messages.
 #[derive(Default)]
 pub(super) struct EditRehearsal {
-    pub(super) outputs: StepOutputs,
+    /// The first has all messages. Those that may have had several keys are also in further ones.
+    rounds: Vec<StepOutputs>,
     /// The messages whose new key cannot be computed. They must precede those of all keys.
     pub(super) unknown: BTreeSet<u64>,
+}
+
+impl EditRehearsal {
+    /// Returns a message's outputs for each key that it may have had.
+    pub(super) fn outputs_of(&self, seq: u64) -> impl Iterator<Item = &[Message]> {
+        let rounds = self.rounds.iter();
+        rounds.filter_map(move |round| round.get(&seq).map(Vec::as_slice))
+    }
 }
 
 impl KeyEdits {
@@ -66,7 +77,7 @@ impl KeyEdits {
     pub(super) async fn rehearse(
         &self,
         edit: u64,
-        mut inputs: Vec<BufferEntry>,
+        inputs: Vec<BufferEntry>,
     ) -> Result<EditRehearsal, StopReason> {
         let steps = &self.delivery.steps;
         let Some(version) = steps.versions.for_seq(edit) else {
@@ -74,22 +85,35 @@ impl KeyEdits {
         };
 
         let settings = self.history.settings_at(edit);
-        let mut unknown: BTreeSet<u64> = BTreeSet::new();
-        for input in &mut inputs {
+        let mut rehearsal = EditRehearsal::default();
+        let mut rounds: Vec<Vec<BufferEntry>> = Vec::new();
+        for input in inputs {
             let is_original = input.replay.is_none();
             let source = version.graph.source_of(&input.message);
-            let accepted_with = self.history.settings_at(input.seq);
-            match settings.key_of(
-                &input.message,
-                source.filter(|_| is_original),
-                accepted_with,
-            ) {
-                Ok(key) => input.message.key = key,
-                Err(UnknownKey) => drop(unknown.insert(input.seq)),
+            let accepted_with = self.history.accepted_with(input.seq);
+            let keys = settings
+                .keys_of(
+                    &input.message,
+                    source.filter(|_| is_original),
+                    accepted_with,
+                )
+                .unwrap_or_else(|UnknownKey| {
+                    rehearsal.unknown.insert(input.seq);
+                    vec![input.message.key.clone()]
+                });
+
+            rounds.resize_with(rounds.len().max(keys.len()), Vec::new);
+            let copies = iter::repeat_n(input, keys.len());
+            for ((round, mut copy), key) in rounds.iter_mut().zip(copies).zip(keys) {
+                copy.message.key = key;
+                round.push(copy);
             }
         }
 
-        let outputs = rehearse(steps.as_if(version), self.delivery.index, inputs).await?;
-        Ok(EditRehearsal { outputs, unknown })
+        for inputs in rounds {
+            let outputs = rehearse(steps.as_if(version), self.delivery.index, inputs);
+            rehearsal.rounds.push(outputs.await?);
+        }
+        Ok(rehearsal)
     }
 }

@@ -10,7 +10,6 @@ use hermod_wal::Log;
 
 use super::Engine;
 use crate::{
-    buffer::header_history::HeaderHistory,
     plan::{ExecutionPlan, WorkflowPlan},
     runtime::{
         pipeline::Workflow,
@@ -114,7 +113,7 @@ pub fn plan_edit(engine: &Engine, edit: ProposedEdit<'_>) -> Result<EditPlan, St
     state.leaves_cluster = edit.leaves_cluster;
     if edit.orphaned > 0 {
         // This buffer does not know which headers a former owner has stored.
-        state.headers = HeaderHistory::default();
+        state.keys.forget_headers();
     }
     (state.keys).adopt_released(plan.released_key_fingerprint(), &plan.options.key_settings);
     for backlog in state.sinks.values_mut() {

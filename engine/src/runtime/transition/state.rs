@@ -8,7 +8,6 @@ use hermod_wal::Log;
 use crate::{
     buffer::{
         former_steps::{FormerSteps, StoredGraph},
-        header_history::HeaderHistory,
         key_history::KeyHistory,
         orphaned,
         outcomes::stored_skips,
@@ -41,7 +40,6 @@ pub(crate) struct BacklogState {
     pub(crate) sinks: BTreeMap<Text, SinkBacklog>,
     pub(crate) graphs: GraphHistory,
     pub(crate) keys: KeyHistory,
-    pub(crate) headers: HeaderHistory,
     pub(crate) former: FormerSteps,
     pub(crate) renames: SinkRenames,
     /// The IDs under which records are parked.
@@ -78,7 +76,6 @@ impl BacklogState {
         state.has_only_replays = ReplayBuffer::has_only_replays(scope);
         state.graphs = GraphHistory::read(log, scope)?;
         state.keys = KeyHistory::read(log, scope);
-        state.headers = HeaderHistory::read(log, scope);
         state.followed_order = stored_number(log, &keys::followed_order(scope)).unwrap_or(0);
 
         let mut parked_records = BTreeMap::<Text, u64>::new();
@@ -159,12 +156,8 @@ impl BacklogState {
 
     /// Returns whether new settings would give keys that cannot be computed to some messages from `oldest` on.
     pub(super) fn hides_keys(&self, settings: &KeySettings, oldest: u64) -> bool {
-        let is_known =
-            |seq: u64| settings.can_rekey(self.keys.settings_at(seq), self.headers.headers_at(seq));
-        let changes = self.keys.changes().chain(self.headers.changes());
-        let mut starts = changes.filter(|from| *from > oldest).chain([oldest]);
-
-        self.keys.settings_at(self.end).fingerprint != settings.fingerprint && !starts.all(is_known)
+        self.keys.settings_at(self.end).fingerprint != settings.fingerprint
+            && !self.keys.can_rekey(settings, oldest)
     }
 
     /// Returns whether a version keeps its messages and dead letters on another server.

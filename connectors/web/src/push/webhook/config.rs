@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use hermod_sdk::{ConfigProblems, ConnectorConfig, PushProtocol, Secret};
+use hermod_sdk::{
+    ConfigProblems, ConnectorConfig, PushProtocol, Secret, internal::stored_header::is_credential,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de::IgnoredAny};
 use serde_json::{Value, json};
 
-use super::{headers, provider::WebhookProvider};
+use super::provider::WebhookProvider;
 use crate::push;
 
 /// Configuration of the `webhook` source.
@@ -205,7 +207,7 @@ impl ConnectorConfig for WebhookOptions {
         for (index, pattern) in self.include_headers.iter().enumerate() {
             let pointer = format!("/include_headers/{index}");
             push::check_header(&pointer, Some(pattern), problems);
-            if !pattern.ends_with('*') && headers::is_credential(&pattern.to_ascii_lowercase()) {
+            if !pattern.ends_with('*') && is_credential(&pattern.to_ascii_lowercase()) {
                 problems.add(pointer, "may carry a credential, so it cannot be stored");
             }
         }

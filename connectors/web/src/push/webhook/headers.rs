@@ -1,6 +1,9 @@
 //! Chooses the request headers that reach the workflow.
 
-use hermod_sdk::Message;
+use hermod_sdk::{
+    Message,
+    internal::stored_header::{SEPARATOR, decode_text, entry_of, is_credential},
+};
 use http::{HeaderMap, header::CONTENT_TYPE};
 use percent_encoding::percent_decode;
 
@@ -45,39 +48,6 @@ const DELIVERY_HEADERS: &[&str] = &[
     "aeg-subscription-name",
 ];
 
-/// Parts of the names of headers that carry credentials.
-const CREDENTIAL_WORDS: &[&str] = &[
-    "auth",
-    "cookie",
-    "token",
-    "secret",
-    "signature",
-    "hmac",
-    "password",
-    "credential",
-    "session",
-    "jwt",
-    "assertion",
-    "apikey",
-    "-oidc-",
-    "-sas-",
-];
-
-/// Names that look like those of credentials, but are not.
-const HARMLESS_KEYS: [&str; 4] = [
-    "x-event-key",
-    "idempotency-key",
-    "x-partition-key",
-    "x-routing-key",
-];
-
-/// Returns whether a header may carry a credential (I10). `name` is in lowercase.
-pub(super) fn is_credential(name: &str) -> bool {
-    let is_key = name.ends_with("-key") || name.ends_with("_key") || name.ends_with("-sig");
-    is_key && !HARMLESS_KEYS.contains(&name)
-        || CREDENTIAL_WORDS.iter().any(|word| name.contains(word))
-}
-
 /// Copies headers to a message. `included` holds lowercase names and prefixes that end in `*`.
 /// `is_secret` recognizes a value that contains the source's secret.
 pub(super) fn copy(
@@ -110,7 +80,7 @@ pub(super) fn copy(
         if values.iter().any(|value| is_secret(value)) {
             continue;
         }
-        let value = values.join(&b", "[..]);
+        let value = values.join(SEPARATOR.as_bytes());
         if let Some(attribute) = attribute {
             set_attribute(message, attribute, &value);
             continue;
@@ -119,9 +89,7 @@ pub(super) fn copy(
         if is_event && message.metadata.get(EVENT).is_none() {
             message.metadata.set(EVENT, value.clone());
         }
-        message
-            .metadata
-            .set(format!("header_{}", name.replace('-', "_")), value);
+        message.metadata.set(entry_of(name), value);
     }
 }
 
@@ -166,10 +134,4 @@ pub(super) fn decode_attribute(value: &[u8]) -> String {
     );
     let decoded = percent_decode(value.as_bytes()).decode_utf8();
     decoded.map_or_else(|_| value.clone(), std::borrow::Cow::into_owned)
-}
-
-/// Header values that are not UTF-8 are Latin-1.
-fn decode_text(bytes: Vec<u8>) -> String {
-    String::from_utf8(bytes)
-        .unwrap_or_else(|error| error.as_bytes().iter().copied().map(char::from).collect())
 }

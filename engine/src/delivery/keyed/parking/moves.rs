@@ -144,14 +144,15 @@ impl KeyMoves {
             let rehearsal = edits.rehearse(edit, inputs).await?;
             is_known &= rehearsal.unknown.is_empty();
             for record in earlier.iter().filter(|record| record.input.is_some()) {
-                let outputs = (rehearsal.outputs.get(&record.seq)).map_or(&[][..], Vec::as_slice);
-                let share = if outputs.len() == record.split.len() && !outputs.is_empty() {
-                    record.parts.clone()
-                } else {
-                    evaluator.share(record, outputs)
-                };
-                for index in share {
-                    is_known &= self.insert(evaluator, record, &outputs[index]);
+                for outputs in rehearsal.outputs_of(record.seq) {
+                    let share = if outputs.len() == record.split.len() && !outputs.is_empty() {
+                        record.parts.clone()
+                    } else {
+                        evaluator.share(record, outputs)
+                    };
+                    for index in share {
+                        is_known &= self.insert(evaluator, record, &outputs[index]);
+                    }
                 }
             }
         }

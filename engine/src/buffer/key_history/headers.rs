@@ -12,13 +12,13 @@ use crate::{plan::StoredHeaders, storage::keys};
 /// A register holds 64 KiB. With a longer history, no header counts as stored.
 const BYTES_MAX: usize = 60 << 10;
 
-#[derive(Default)]
-pub(crate) struct HeaderHistory {
+#[derive(Clone, Debug, Default)]
+pub(super) struct HeaderHistory {
     changes: BTreeMap<u64, StoredHeaders>,
 }
 
 impl HeaderHistory {
-    pub(crate) fn read(log: &Log, scope: &str) -> Self {
+    pub(super) fn read(log: &Log, scope: &str) -> Self {
         let register = log.register(&keys::stored_headers(scope));
         let changes = register.and_then(|json| serde_json::from_slice(&json).ok());
         Self {
@@ -27,19 +27,19 @@ impl HeaderHistory {
     }
 
     /// Returns the headers that were stored with a message.
-    pub(crate) fn headers_at(&self, seq: u64) -> &StoredHeaders {
+    pub(super) fn headers_at(&self, seq: u64) -> &StoredHeaders {
         static NONE: StoredHeaders = StoredHeaders(BTreeMap::new());
         let latest = self.changes.range(..=seq).next_back();
         latest.map_or(&NONE, |(_, headers)| headers)
     }
 
     /// Returns the first sequence number of each change.
-    pub(crate) fn changes(&self) -> impl Iterator<Item = u64> {
+    pub(super) fn changes(&self) -> impl Iterator<Item = u64> {
         self.changes.keys().copied()
     }
 
     /// Applies new settings after a backlog, and forgets those that ended before it.
-    pub(crate) fn continue_with(&mut self, headers: &StoredHeaders, backlog: &Range<u64>) {
+    pub(super) fn continue_with(&mut self, headers: &StoredHeaders, backlog: &Range<u64>) {
         let begun = self.changes.range(..=backlog.start).next_back();
         let first = begun.map_or(0, |(from, _)| *from);
         self.changes
@@ -50,7 +50,7 @@ impl HeaderHistory {
         }
     }
 
-    pub(crate) fn record(&self, scope: &str, batch: &mut Batch) {
+    pub(super) fn record(&self, scope: &str, batch: &mut Batch) {
         let json = serde_json::to_vec(&self.changes).expect("the patterns are text");
         if self.changes.is_empty() || json.len() > BYTES_MAX {
             batch.unset(&keys::stored_headers(scope));
