@@ -150,7 +150,7 @@ pub mod internal {
     };
     pub use crate::runtime::takeover::handover::OtherOwners;
     pub use crate::storage::epoch::{DEFAULTS_VERSION, defaults_version};
-    pub use crate::tables::losses::{CrashedOwner, NodeFate};
+    pub use crate::tables::losses::{AwaitedOwner, NodeFate};
     pub use crate::tables::{ended::EndedTables, losses::TargetLossEvent};
     pub use crate::validation::connection::{apply_connection, check_connection};
     pub use crate::validation::connector::reads_local_input;

@@ -10,13 +10,13 @@
 //! | `stored` | What outlives a run |
 //! | `entry` | One table, and the marks that events such as skips and replays raise |
 //! | `state` | All tables, their log and their timeline |
-//! | `losses`, `healing`, `crashed_owners` | What the targets have lost by going back in time |
+//! | `losses`, `healing`, `awaited_owners` | What the targets have lost by going back in time |
 //! | `counting`, `offsets` | What the source has read, and the sinks have written and committed |
 
+mod awaited_owners;
 pub(crate) mod basis;
 mod copy;
 mod counting;
-mod crashed_owners;
 pub(crate) mod ended;
 mod entry;
 mod healing;
@@ -108,9 +108,10 @@ impl TableTracker {
     }
 
     /// Records that the run ends in order, so that its successor waits for any backlog.
-    pub(crate) fn stop(&self) {
+    pub(crate) fn stop(&self, has_backlog: bool) {
         let mut state = self.state.lock();
         if std::mem::take(&mut state.may_strand_changes) && state.watches_targets() {
+            state.has_backlog = has_backlog;
             state.touch(SaveUrgency::Eventually);
         }
     }

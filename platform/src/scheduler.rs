@@ -1,10 +1,10 @@
 //! Runs each workflow on the right node: the worker and its reconciliation loop, the workflow
 //! statuses and backlogs that it reports, and the checks and cleanup that sources need.
 
+mod awaited_owners;
 pub(crate) mod backlogs;
 pub(crate) mod buffer_choice;
 pub(crate) mod cluster_status;
-mod crashed_owners;
 pub(crate) mod deletion;
 mod discarded_buffers;
 pub(crate) mod edits;

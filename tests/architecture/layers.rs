@@ -117,6 +117,6 @@ fn connector_modules_form_no_cycles() {
 fn table_state_modules_depend_one_way() {
     assert_layered(
         "engine/src/tables",
-        "timeline basis copy snapshot losses stored entry state counting offsets healing crashed_owners ended",
+        "timeline basis copy snapshot losses stored entry state counting offsets healing awaited_owners ended",
     );
 }

@@ -98,6 +98,15 @@ pub(crate) fn leave_all(log: &Log, scope: &str, batch: &mut Batch) {
     }
 }
 
+/// Stores the offsets of a buffer's sinks until they are reported.
+pub(crate) async fn leave_now(log: &DataLog, scope: &str) -> Result<(), LogError> {
+    if log.log().registers(&keys::confirmed(scope, "")).is_empty() {
+        return Ok(());
+    }
+    log.write_reserved(|batch| leave_all(log.log(), scope, batch))
+        .await
+}
+
 /// Adds the removal of a deleted workflow's reports to a write.
 pub(crate) fn forget_all(log: &Log, workflow: &str, batch: &mut Batch) {
     for offset in unreported(log).iter().filter(|it| it.workflow == workflow) {

@@ -17,7 +17,7 @@ use hermod_sdk::{Position, Text};
 use serde::{Deserialize, Serialize};
 
 use super::former_offsets::FormerOffset;
-use crate::tables::losses::{CrashedOwner, NodeFate};
+use crate::tables::losses::{AwaitedOwner, NodeFate};
 
 /// The right to run a workflow, derived from a lease in the metadata store.
 #[derive(Clone)]
@@ -157,7 +157,7 @@ pub trait PositionReplica: Send + Sync + 'static {
 
     /// Returns what has become of a previous owner. No release promises this.
     #[doc(hidden)]
-    async fn fate_of(&self, owner: &CrashedOwner) -> NodeFate {
+    async fn fate_of(&self, owner: &AwaitedOwner) -> NodeFate {
         let _ = owner;
         NodeFate::Missing
     }

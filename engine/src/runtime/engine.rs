@@ -437,7 +437,14 @@ impl Engine {
         log.map_or_default(former_offsets::unreported)
     }
 
-    /// Forgets one of those, which has been reported.
+    /// Adds the offsets of a buffer that is delivered, but not yet deleted, to those.
+    #[doc(hidden)]
+    pub async fn leave_offsets(&self, scope: &str) -> Result<(), StartError> {
+        let log = self.log().ok_or(StartError::NoLog)?;
+        Ok(former_offsets::leave_now(&log, scope).await?)
+    }
+
+    /// Forgets an offset that has been reported.
     #[doc(hidden)]
     pub async fn forget_offset(&self, offset: &FormerOffset) -> Result<(), StartError> {
         let log = self.log().ok_or(StartError::NoLog)?;

@@ -25,12 +25,14 @@ impl EndedTables {
             is_resumed: true,
             may_strand_changes: stored.may_strand_changes,
             may_leave_buffer: false,
-            node: None,
+            node: stored.node,
         };
+        let has_backlog = stored.has_backlog;
 
         let mut state = TrackerState::new(&plan.id, &stored.stream);
         state.restore(stored);
         state.start(CopyDefinition::of(plan), run);
+        state.has_backlog = has_backlog;
         Ok(Self { state })
     }
 

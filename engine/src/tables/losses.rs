@@ -55,24 +55,26 @@ pub(crate) struct LostMessages {
     pub(crate) loss: TargetLoss,
 }
 
-/// A node that has crashed with a workflow's buffer.
+/// A node that has yet to finish with a former buffer of a workflow.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CrashedOwner {
+pub struct AwaitedOwner {
     /// Its ID in the store.
     pub node: u64,
     /// The buffer's name.
     pub stream: String,
-    /// When a next owner noticed the crash, in milliseconds since the Unix epoch.
+    /// Whether it has crashed as the owner, rather than handed the workflow over.
+    pub has_crashed: bool,
+    /// When a next owner began to wait, in milliseconds since the Unix epoch.
     pub noticed_ms: u64,
 }
 
-/// What has become of a node since it crashed.
+/// What has become of an awaited node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeFate {
-    /// It may still return.
+    /// It may still finish.
     Missing,
-    /// It has run again, and delivered what the buffer had.
-    Returned,
+    /// It has delivered what the buffer had, and reported its commits.
+    Finished,
     /// It has been removed or replaced, or its backlog has been declared lost.
     Removed,
 }

@@ -16,7 +16,7 @@ use super::{
     basis::CopyDefinition,
     copy::CopyEvent,
     entry::{DEAD_LETTERS_REASON, RepairProgress, TableEntry},
-    losses::{CrashedOwner, SinkLosses, TargetLossEvent},
+    losses::{AwaitedOwner, SinkLosses, TargetLossEvent},
     stored::{ConfirmedOffset, StoredTables, TableRecord},
 };
 use crate::primitives::clock;
@@ -52,9 +52,10 @@ pub(super) struct TrackerState {
     pub(super) definition: CopyDefinition,
     pub(super) unwritten_sinks: BTreeSet<String>,
     pub(super) may_strand_changes: bool,
+    pub(super) has_backlog: bool,
     pub(super) may_leave_buffer: bool,
     pub(super) node: Option<u64>,
-    pub(super) crashed_owners: Vec<CrashedOwner>,
+    pub(super) awaited_owners: Vec<AwaitedOwner>,
     pub(super) has_newer_commits: bool,
     /// The buffer of the previous run, if that was another.
     pub(super) former_stream: Option<String>,
@@ -97,8 +98,9 @@ impl TrackerState {
         self.losses = stored.losses;
         self.unwritten_sinks = stored.unwritten_sinks;
         self.may_strand_changes = stored.may_strand_changes;
+        self.has_backlog = stored.has_backlog;
         self.node = stored.node;
-        self.crashed_owners = stored.crashed_owners;
+        self.awaited_owners = stored.awaited_owners;
         let has_moved = stored.stream != self.stream;
         self.former_stream = has_moved.then_some(stored.stream);
 
@@ -141,8 +143,9 @@ impl TrackerState {
             losses: self.losses.clone(),
             unwritten_sinks: self.unwritten_sinks.clone(),
             may_strand_changes: self.may_strand_changes,
+            has_backlog: self.has_backlog,
             node: self.node,
-            crashed_owners: self.crashed_owners.clone(),
+            awaited_owners: self.awaited_owners.clone(),
             tables: tables
                 .map(|(name, entry)| (name.clone(), entry.record.clone()))
                 .collect(),

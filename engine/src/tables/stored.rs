@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     copy::{CopyState, TableCopy},
-    losses::{CrashedOwner, SinkLosses},
+    losses::{AwaitedOwner, SinkLosses},
     snapshot::{SnapshotStage, TableSnapshot},
 };
 
@@ -39,12 +39,15 @@ pub(super) struct StoredTables {
     pub(super) unwritten_sinks: BTreeSet<String>,
     /// Whether acknowledged changes may exist only in that run's buffer, unknown to its successor.
     pub(super) may_strand_changes: bool,
+    /// Whether that run has ended in order, but left such changes for its node to deliver.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_backlog: bool,
     /// The node of that run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) node: Option<u64>,
-    /// The nodes that have crashed with such changes and not returned, oldest first.
+    /// The nodes that may still have such changes, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) crashed_owners: Vec<CrashedOwner>,
+    pub(super) awaited_owners: Vec<AwaitedOwner>,
 }
 
 /// An offset that a sink's target has committed.

@@ -279,8 +279,8 @@ fn i9_max_tables_limits_the_tables_with_a_status() {
 }
 
 #[test]
-fn i17_only_a_crashed_owner_that_is_removed_marks_a_target() {
-    use losses::NodeFate::{Missing, Removed, Returned};
+fn i17_only_an_owner_that_is_removed_before_it_has_finished_marks_a_target() {
+    use losses::NodeFate::{Finished, Missing, Removed};
 
     let run_on = |node| RunStart {
         may_strand_changes: true,
@@ -288,11 +288,14 @@ fn i17_only_a_crashed_owner_that_is_removed_marks_a_target() {
         node: Some(node),
         ..RESUMED
     };
-    for (is_stopped, fates, is_marked) in [
-        (false, [Missing, Removed], true),
-        (false, [Missing, Missing], false),
-        (false, [Returned, Removed], false),
-        (true, [Removed, Removed], false),
+    // Whether an orderly end leaves a backlog, or `None` for a crash.
+    for (has_backlog, fates, is_marked) in [
+        (None, [Missing, Removed], true),
+        (None, [Missing, Missing], false),
+        (None, [Finished, Removed], false),
+        (Some(false), [Removed, Removed], false),
+        (Some(true), [Missing, Removed], true),
+        (Some(true), [Finished, Removed], false),
     ] {
         let mut latest = tracker();
         latest.start(definition(&["a"]), run_on(1));
@@ -304,14 +307,14 @@ fn i17_only_a_crashed_owner_that_is_removed_marks_a_target() {
             has_moved: false,
         };
         latest.compare_commits("a", commits, false);
-        if is_stopped {
-            latest.stop();
+        if let Some(has_backlog) = has_backlog {
+            latest.stop(has_backlog);
         }
 
         for fate in fates {
             latest = restart(&latest, "buf/w/2");
             latest.start(definition(&["a"]), run_on(2));
-            for owner in latest.crashed_owners() {
+            for owner in latest.awaited_owners() {
                 assert_eq!((owner.node, &*owner.stream), (1, "buf/w/1"));
                 latest.record_fate(&owner, fate);
             }

@@ -1,11 +1,14 @@
 //! The backlogs that each node reports for its own disk.
 
 use hermod_model::operations::UnreplicatedData;
-use hermod_storage::{ObjectKind, ReadConsistency, registry::RegistryError};
+use hermod_storage::{ObjectKey, ObjectKind, ReadConsistency, registry::RegistryError};
 use serde::{Deserialize, Serialize};
 
 use super::tombstones;
 use crate::{base::node_id::hex, context::PlatformContext};
+
+/// Key prefix of the records of handovers. The workflow ID and the stream's instance follow.
+pub(crate) const HANDOVER_PREFIX: &str = "handover/";
 
 /// A backlog on a node's disk, as recorded in the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,6 +50,44 @@ pub(crate) struct ReportedDisk {
     pub unreplicated: Vec<UnreplicatedData>,
 }
 
+impl ReportedDisk {
+    /// Returns what a node last reported, which is nothing if it never has.
+    pub(crate) async fn of_node(
+        context: &PlatformContext,
+        node: u64,
+    ) -> Result<Self, RegistryError> {
+        let key = ObjectKey::new(ObjectKind::Backlog, hex(node));
+        let report = context.local_object(&key).await?;
+        Ok(report.map_or_default(|report| {
+            serde_json::from_slice(&report.document).unwrap_or_else(|error| {
+                tracing::warn!(%key, %error, "cannot read a node's report of its backlogs");
+                Self::default()
+            })
+        }))
+    }
+}
+
+/// Returns whether the store still says that a node has a backlog.
+pub(super) async fn shows_backlog(
+    context: &PlatformContext,
+    node: u64,
+) -> Result<bool, RegistryError> {
+    #[derive(Deserialize)]
+    struct Handover {
+        node: String,
+    }
+
+    let records = context
+        .registry()
+        .list_by_prefix(ObjectKind::Backlog, HANDOVER_PREFIX, ReadConsistency::Local)
+        .await?;
+    let mut handovers = (records.iter())
+        .filter_map(|record| serde_json::from_slice::<Handover>(&record.document).ok());
+    let disk = ReportedDisk::of_node(context, node).await?;
+    Ok(handovers.any(|handover| handover.node == hex(node))
+        || disk.streams.iter().any(|stream| stream.end > stream.cursor))
+}
+
 /// Undelivered messages that only one member has, outside their workflow's current buffer.
 pub(super) struct OrphanedBacklog {
     pub(super) node_id: u64,
@@ -64,16 +105,8 @@ pub(super) async fn orphaned_backlogs(
 
     let mut backlogs = Vec::new();
     for member in raft.status().members {
-        let reports = context
-            .registry()
-            .list_by_prefix(ObjectKind::Backlog, &hex(member.id), ReadConsistency::Local)
-            .await?;
-        let orphaned: Vec<_> = reports
-            .iter()
-            .filter_map(|report| serde_json::from_slice::<ReportedDisk>(&report.document).ok())
-            .flat_map(|disk| disk.streams)
-            .filter(|stream| stream.is_orphaned && stream.end > stream.cursor)
-            .collect();
+        let mut orphaned = ReportedDisk::of_node(context, member.id).await?.streams;
+        orphaned.retain(|stream| stream.is_orphaned && stream.end > stream.cursor);
         for stream in orphaned {
             if !stream.is_discarded(context).await {
                 backlogs.push(OrphanedBacklog {

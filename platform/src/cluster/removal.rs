@@ -79,6 +79,9 @@ async fn prepare(
     let mut is_emptied = false;
     if !is_forced && let Some(id) = member_id(context, node) {
         is_emptied = empty_file_buffers(context, id).await?;
+        if is_emptied {
+            wait_for_reports(context, id).await;
+        }
     }
     let vacated = timeout(VACATE_TIMEOUT, vacate(context, node)).await;
     vacated.unwrap_or_default();
@@ -140,6 +143,17 @@ async fn empty_file_buffers(context: &PlatformContext, node: u64) -> Result<bool
                             them back within a minute or two";
     }
     Err(refusal)
+}
+
+/// Gives a node time to tell the store that it has delivered its backlogs. Otherwise they would count as
+/// lost with it (I17).
+async fn wait_for_reports(context: &PlatformContext, node: u64) {
+    let deadline = Instant::now() + SETTLE_TIMEOUT;
+    while Instant::now() < deadline
+        && !matches!(disk_reports::shows_backlog(context, node).await, Ok(false))
+    {
+        sleep(POLL_INTERVAL).await;
+    }
 }
 
 /// Returns what only a node has, or `None` if it is down. One that is merely slow is not taken for

@@ -16,10 +16,7 @@ use super::{
     members, peers,
     rpc::{NodeRuntimeRequest, call_peer},
 };
-use crate::{
-    base::node_id::{hex, parse_hex},
-    context::PlatformContext,
-};
+use crate::{base::node_id::parse_hex, context::PlatformContext};
 
 /// How long a node may take to answer before its last report is used.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -114,11 +111,9 @@ pub(super) async fn reported(context: &PlatformContext, node: u64) -> Vec<Unrepl
 }
 
 async fn last_report(context: &PlatformContext, node: u64) -> Vec<UnreplicatedData> {
-    let key = ObjectKey::new(ObjectKind::Backlog, hex(node));
-    let Ok(Some(report)) = context.local_object(&key).await else {
-        return Vec::new();
-    };
-    let disk: ReportedDisk = serde_json::from_slice(&report.document).unwrap_or_default();
+    let disk = ReportedDisk::of_node(context, node)
+        .await
+        .unwrap_or_default();
     if !disk.unreplicated.is_empty() {
         return disk.unreplicated;
     }

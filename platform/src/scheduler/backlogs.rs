@@ -124,16 +124,26 @@ pub(crate) async fn declare_lost(
         );
         return Err(conflict(message));
     }
-    let key = lost_marker_key(workflow, stream);
-    let document = json!({
-        "workflow": workflow, "stream": stream, "node": backlog.node,
-        "messages": backlog.messages, "barred_ms": context.store().now_ms(),
-    });
-    let transaction = StoreTransaction::new()
-        .put(key, ObjectPrecondition::Any, document.to_string())
-        .record(entry);
+    let transaction =
+        lost_marker(context, workflow, stream, &backlog.node, backlog.messages).record(entry);
     let result = context.registry().commit(transaction).await;
     result
         .map(drop)
         .map_err(|error| from_registry_error(&error))
+}
+
+/// Returns the transaction that marks the backlog of a stream on a node as lost.
+pub(crate) fn lost_marker(
+    context: &PlatformContext,
+    workflow: &str,
+    stream: &str,
+    node: &str,
+    messages: Option<u64>,
+) -> StoreTransaction {
+    let document = json!({
+        "workflow": workflow, "stream": stream, "node": node,
+        "messages": messages, "barred_ms": context.store().now_ms(),
+    });
+    let key = lost_marker_key(workflow, stream);
+    StoreTransaction::new().put(key, ObjectPrecondition::Any, document.to_string())
 }

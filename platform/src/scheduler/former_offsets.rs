@@ -37,7 +37,8 @@ pub(super) async fn report_all(context: &PlatformContext) {
         for offset in context.engine.unreported_offsets() {
             if let Err(error) = report(context, &offset).await {
                 let workflow = offset.workflow;
-                return tracing::debug!(workflow, %error, "cannot report a former buffer's offset yet");
+                tracing::debug!(workflow, %error, "cannot report a former buffer's offset yet");
+                continue;
             }
             if let Err(error) = context.engine.forget_offset(&offset).await {
                 return tracing::debug!(%error, "cannot remove a reported offset yet");
@@ -45,6 +46,18 @@ pub(super) async fn report_all(context: &PlatformContext) {
         }
     };
     drop(timeout(STORE_TIMEOUT, reports).await);
+}
+
+/// Reports the last commits of buffers that are delivered, without waiting until they are deleted.
+pub(super) async fn report_delivered(context: &PlatformContext, streams: &[&str]) {
+    let backlogs = context.engine.backlogs().into_iter();
+    for backlog in backlogs.filter(|it| it.is_orphaned() && streams.contains(&&*it.stream)) {
+        if let Err(error) = context.engine.leave_offsets(&backlog.scope).await {
+            let workflow = backlog.workflow;
+            tracing::debug!(workflow, %error, "cannot report a former buffer's offset yet");
+        }
+    }
+    report_all(context).await;
 }
 
 async fn report(context: &PlatformContext, offset: &FormerOffset) -> Result<(), TombstoneError> {

@@ -29,16 +29,13 @@ use serde_json::{Map, Value, json};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{former_owners, plans::plans_since};
+use super::{former_offsets, former_owners, plans::plans_since};
 use crate::{
     base::node_id::parse_hex,
-    cluster::members::is_member,
+    cluster::{disk_reports::HANDOVER_PREFIX, members::is_member},
     context::{PlatformContext, workflow_lease_name},
     documents::compatibility::CLUSTER_BUFFER,
 };
-
-/// Key prefix of the records. The workflow ID and the stream's instance follow.
-const PREFIX: &str = "handover/";
 
 /// Timeout of one write to the store, and the delay before it is retried.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -162,7 +159,7 @@ fn record_key(workflow: &str, stream: &str) -> ObjectKey {
     let instance = stream.rsplit('/').next().unwrap_or(stream);
     ObjectKey::new(
         ObjectKind::Backlog,
-        format!("{PREFIX}{workflow}/{instance}"),
+        format!("{HANDOVER_PREFIX}{workflow}/{instance}"),
     )
 }
 
@@ -189,7 +186,10 @@ pub(super) async fn read(
     context: &PlatformContext,
     workflow: Option<&str>,
 ) -> Result<Vec<(StoreObject, HandoverRecord)>, RegistryError> {
-    let prefix = workflow.map_or_else(|| PREFIX.to_owned(), |id| format!("{PREFIX}{id}/"));
+    let prefix = workflow.map_or_else(
+        || HANDOVER_PREFIX.to_owned(),
+        |id| format!("{HANDOVER_PREFIX}{id}/"),
+    );
     let registry = context.registry();
     let objects = registry.list_by_prefix(ObjectKind::Backlog, &prefix, ReadConsistency::Local);
     let records = objects.await?.into_iter().filter_map(|object| {
@@ -477,6 +477,16 @@ pub(super) async fn release_delivered(
             in_use.insert(record.stream.clone());
         }
     }
+
+    // I17: a next owner takes the removal of a record to mean that the buffer's commits are reported.
+    let streams = records.iter().map(|(_, record)| &*record.stream);
+    let delivered: Vec<&str> = streams.filter(|it| !in_use.contains(*it)).collect();
+    if !delivered.is_empty() {
+        former_offsets::report_delivered(context, &delivered).await;
+        let unreported = context.engine.unreported_offsets().into_iter();
+        in_use.extend(unreported.map(|offset| offset.stream));
+    }
+
     let (remaining, delivered): (Vec<_>, Vec<_>) = records
         .into_iter()
         .partition(|(_, record)| in_use.contains(&record.stream));

@@ -48,7 +48,7 @@ use crate::{
         status, unreplicated,
     },
     context::PlatformContext,
-    scheduler::{stalled, worker::lost_marker_key},
+    scheduler::{backlogs, stalled, worker::lost_marker_key},
 };
 use holds::CopyHolds;
 
@@ -338,11 +338,24 @@ impl PlatformControlHandler {
             .with("workflow", backlog.workflow.as_str())
             .with("messages", messages);
         let entry = audit.draft_of("stream", stream);
-        self.context
-            .registry()
-            .record(entry)
-            .await
-            .map_err(store_failure)?;
+        // I17: the marker tells the workflow's owner that these messages will never be delivered.
+        let is_lost = messages > 0 && self.has_workflow(&backlog, ReadConsistency::Latest).await?;
+        let transaction = if is_lost {
+            let node = &self.context.name;
+            backlogs::lost_marker(
+                &self.context,
+                &backlog.workflow,
+                stream,
+                node,
+                Some(messages),
+            )
+        } else {
+            StoreTransaction::new()
+        };
+        let registry = self.context.registry();
+        let recorded = registry.commit(transaction.record(entry)).await;
+        recorded.map_err(store_failure)?;
+
         let engine = &self.context.engine;
         let discarded = if backlog.is_orphaned() {
             engine.discard_orphaned(&backlog.scope).await
@@ -350,7 +363,9 @@ impl PlatformControlHandler {
             discard_workflow_data(engine, &backlog.workflow).await
         };
         discarded.map_err(|error| CommandError::new(ErrorCode::Control, error))?;
-        self.clear_lost_marker(&backlog, None).await?;
+        if !is_lost {
+            self.clear_lost_marker(&backlog, None).await?;
+        }
         Ok(json!(ChangedBacklog {
             stream: stream.to_owned(),
             messages

@@ -28,8 +28,8 @@ const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 /// Minimum interval between saves that are not urgent.
 const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// How often the store is asked what has become of a crashed owner.
-const CRASHED_OWNERS_INTERVAL: Duration = Duration::from_secs(3);
+/// How often the store is asked what has become of an awaited owner.
+const AWAITED_OWNERS_INTERVAL: Duration = Duration::from_secs(3);
 
 /// After counting dead letters, the next count waits this many times as long as it took.
 const CENSUS_PAUSE_FACTOR: u32 = 20;
@@ -76,22 +76,22 @@ pub(super) fn open(
 
 /// Updates and saves the status until the future is dropped.
 pub(super) async fn maintain(shared: Arc<PipelineShared>) -> Result<(), StopReason> {
-    let crashed_owners = Box::pin(follow_crashed_owners(&shared));
-    tokio::try_join!(update(&shared), save_progress(&shared), crashed_owners).map(drop)
+    let awaited_owners = Box::pin(follow_awaited_owners(&shared));
+    tokio::try_join!(update(&shared), save_progress(&shared), awaited_owners).map(drop)
 }
 
-/// Ends once each node that has crashed with the workflow's buffer has returned or been removed (I17).
-async fn follow_crashed_owners(shared: &PipelineShared) -> Result<(), StopReason> {
+/// Ends once each node with a former buffer of the workflow has finished with it, or been removed (I17).
+async fn follow_awaited_owners(shared: &PipelineShared) -> Result<(), StopReason> {
     let tracker = &shared.tables.tracker;
     let Some(replica) = shared.tables.replica() else {
         return Ok(());
     };
 
-    while !tracker.crashed_owners().is_empty() {
-        for owner in tracker.crashed_owners() {
+    while !tracker.awaited_owners().is_empty() {
+        for owner in tracker.awaited_owners() {
             tracker.record_fate(&owner, replica.fate_of(&owner).await);
         }
-        sleep(CRASHED_OWNERS_INTERVAL).await;
+        sleep(AWAITED_OWNERS_INTERVAL).await;
     }
     Ok(())
 }
@@ -206,7 +206,10 @@ impl Pipeline {
         }
 
         advance(&self.shared);
-        self.shared.tables.tracker.stop();
+        let (_, end) = self.shared.buffer.bounds();
+        let mut sinks = 0..self.shared.plan.sinks.len();
+        let has_backlog = sinks.any(|sink| self.shared.progress.backlog(sink, end) > 0);
+        self.shared.tables.tracker.stop(has_backlog);
         self.shared.tables.tracker.include_offsets();
         let saved = self.shared.tables.save(SaveUrgency::Eventually);
         if !matches!(timeout(LAST_SAVE_TIMEOUT, saved).await, Ok(Ok(()))) {

@@ -60,8 +60,8 @@ impl TrackerState {
 
         if self.may_strand_changes && self.former_stream.is_some() {
             self.doubt_all(None, STRANDED_REASON);
-            self.await_previous_owner(was_watching);
         }
+        self.await_previous_owner(was_watching);
         if self.watches_targets()
             && (self.sinks != stored_sinks || self.may_strand_changes || run.may_strand_changes)
         {
@@ -69,6 +69,7 @@ impl TrackerState {
         }
         self.may_strand_changes = run.may_strand_changes;
         self.may_leave_buffer = run.may_leave_buffer;
+        self.has_backlog = false;
         self.node = run.node;
     }
 

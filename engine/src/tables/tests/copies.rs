@@ -153,11 +153,33 @@ fn i12_changes_that_a_crashed_node_may_hold_make_the_copies_unverified() {
         );
         list(&first, Streaming, false);
         if is_stopped {
-            first.stop();
+            first.stop(false);
         }
         let second = restart(&first, stream);
         second.start(definition(&["a"]), RESUMED);
         assert_eq!(causes(&second).len(), marks);
+    }
+}
+
+#[test]
+fn i12_a_backlog_that_is_lost_after_a_handover_makes_the_copies_unverified() {
+    use crate::tables::losses::NodeFate::{Finished, Missing, Removed};
+
+    for (fate, marks) in [(Missing, 0), (Finished, 0), (Removed, 1)] {
+        let first = tracker();
+        let run = RunStart {
+            may_strand_changes: true,
+            node: Some(1),
+            ..RESUMED
+        };
+        first.start(definition(&["a"]), run);
+        list(&first, Streaming, false);
+        first.stop(true);
+
+        let second = restart(&first, "buf/w/2");
+        second.start(definition(&["a"]), RESUMED);
+        second.record_fate(&second.awaited_owners()[0], fate);
+        assert_eq!(causes(&second).len(), marks, "{fate:?}");
     }
 }
 

@@ -55,7 +55,7 @@ pub enum HealingObstacle {
     NoSteps,
     /// Their steps give another result now.
     OtherOutput,
-    /// A node has crashed with the file buffer, and has been removed. What the target lacks is unknown.
+    /// A node has been removed before it had finished with a file buffer. What the target lacks is unknown.
     NodeRemoved,
     /// The sink does not heal its target.
     #[serde(other)]
@@ -127,7 +127,7 @@ impl fmt::Display for TargetLoss {
             (_, Some(HealingObstacle::NoSteps)) => ", and the steps that they had are gone",
             (_, Some(HealingObstacle::OtherOutput)) => ", and their steps give another result now",
             (_, Some(HealingObstacle::NodeRemoved)) => {
-                ", because a node crashed with their buffer and will not return"
+                ", because the node with their buffer will not return"
             }
         })
     }

@@ -17,6 +17,9 @@ const STATUS: &str = "/api/workflows/orders/status";
 /// A little more than the time between two checks of the offsets.
 const CHECK_INTERVAL: Duration = Duration::from_secs(62);
 
+/// Twice the time between two looks at what has become of a former owner.
+const FATE_INTERVAL: Duration = Duration::from_secs(6);
+
 fn with_cluster(
     acknowledge: &str,
     test: impl FnOnce(&mut NodeProcessCluster, &dyn Fn(&str), &dyn Fn(&str)),
@@ -102,6 +105,80 @@ fn i17_target_is_marked_once_a_crashed_owner_is_removed() {
     });
 }
 
+/// Leaves the message `n` in the owner's buffer.
+fn send_to_paused_sink(cluster: &NodeProcessCluster, owner: usize, n: u32) {
+    cluster.post("/api/workflows/orders/sinks/file/pause", &json!({}));
+    wait_for("the sink to be paused", || {
+        cluster.get(cluster.running_node(owner), STATUS)["sinks"][0]["paused"] == true
+    });
+    send(cluster, &json!({"n": n}).to_string());
+}
+
+#[test]
+fn i17_target_is_marked_once_a_backlog_that_was_handed_over_is_declared_lost() {
+    with_cluster("durable", |cluster, _, expect| {
+        let first = cluster.wait_for_owner();
+        send_to_paused_sink(cluster, first, 2);
+        let second = drain(cluster, first);
+        cluster.nodes[first].take().unwrap().kill();
+        cluster.post("/api/workflows/orders/sinks/file/resume", &json!({}));
+        send(cluster, r#"{"n":3}"#);
+
+        let backlogs = cluster.get(cluster.running_node(second), "/api/backlogs");
+        let mut backlogs = backlogs["data"].as_array().unwrap().iter();
+        let backlog = backlogs.find(|it| it["node"] == NAMES[first]).unwrap();
+        let loss = json!({"workflow": "orders", "stream": backlog["stream"], "reason": "gone"});
+        cluster.post("/api/backlogs/declare-lost", &loss);
+        expect("1 3");
+        wait_for("the mark", || loss_on(cluster, second) == "marked");
+    });
+}
+
+#[test]
+fn i17_removing_a_running_owner_with_a_backlog_marks_nothing() {
+    with_cluster("durable", |cluster, sql, expect| {
+        sql("CREATE FUNCTION slowly() RETURNS trigger LANGUAGE plpgsql \
+             AS 'BEGIN PERFORM pg_sleep(3); RETURN NEW; END'; \
+             CREATE TRIGGER slowly BEFORE INSERT ON events FOR EACH ROW EXECUTE FUNCTION slowly()");
+        let first = cluster.wait_for_owner();
+        send(cluster, r#"{"n":2}"#);
+
+        let removal = format!("/api/cluster/nodes/{}/remove", NAMES[first]);
+        cluster.post(&removal, &json!({}));
+        cluster.nodes[first].take().unwrap().kill();
+        expect("1 2");
+        let second = cluster.wait_for_owner();
+        sleep(FATE_INTERVAL);
+        assert!(loss_on(cluster, second).is_null());
+    });
+}
+
+#[test]
+#[ignore = "long: waits for marks that must not come"]
+fn i17_removing_a_node_that_has_delivered_its_backlog_marks_nothing() {
+    for has_crashed in [false, true] {
+        with_cluster("durable", |cluster, _, expect| {
+            let first = cluster.wait_for_owner();
+            send_to_paused_sink(cluster, first, 2);
+            if has_crashed {
+                cluster.nodes[first].take().unwrap().kill();
+                cluster.wait_for_owner();
+                cluster.nodes[first] = Some(cluster.start_node(first));
+            }
+            let second = drain(cluster, first);
+            cluster.post("/api/workflows/orders/sinks/file/resume", &json!({}));
+            expect("1 2");
+
+            sleep(FATE_INTERVAL);
+            cluster.nodes[first].take().unwrap().kill();
+            let removal = format!("/api/cluster/nodes/{}/remove", NAMES[first]);
+            cluster.post(&removal, &json!({}));
+            sleep(FATE_INTERVAL);
+            assert!(loss_on(cluster, second).is_null(), "{has_crashed}");
+        });
+    }
+}
+
 #[test]
 fn i17_former_owner_reports_a_loss_that_its_backlog_would_hide() {
     with_cluster("durable", |cluster, sql, expect| {
@@ -109,11 +186,7 @@ fn i17_former_owner_reports_a_loss_that_its_backlog_would_hide() {
         sql(BACK_UP);
         send(cluster, r#"{"n":2}"#);
         expect("1 2");
-        cluster.post("/api/workflows/orders/sinks/file/pause", &json!({}));
-        wait_for("the sink to be paused", || {
-            cluster.get(cluster.running_node(first), STATUS)["sinks"][0]["paused"] == true
-        });
-        send(cluster, r#"{"n":3}"#);
+        send_to_paused_sink(cluster, first, 3);
 
         // The next owner opens its sink only after the offset has passed the lost message.
         let second = drain(cluster, first);
@@ -166,11 +239,7 @@ fn i17_loss_of_a_nodes_own_sqlite_file_is_marked_when_the_workflow_returns() {
 fn i17_loss_of_a_backlog_that_was_delivered_late_is_marked() {
     with_cluster("durable", |cluster, sql, expect| {
         let first = cluster.wait_for_owner();
-        cluster.post("/api/workflows/orders/sinks/file/pause", &json!({}));
-        wait_for("the sink to be paused", || {
-            cluster.get(cluster.running_node(first), STATUS)["sinks"][0]["paused"] == true
-        });
-        send(cluster, r#"{"n":2}"#);
+        send_to_paused_sink(cluster, first, 2);
         cluster.nodes[first].take().unwrap().kill();
         let second = cluster.wait_for_owner();
         cluster.post("/api/workflows/orders/sinks/file/resume", &json!({}));

@@ -10,7 +10,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
 use hermod_engine::{
     OwnerFenced, PositionReplica,
-    internal::{BacklogKeys, CrashedOwner, FormerOffset, NodeFate},
+    internal::{AwaitedOwner, BacklogKeys, FormerOffset, NodeFate},
 };
 use hermod_replication::BufferGroup;
 use hermod_sdk::{Position, SourceOpener};
@@ -27,7 +27,7 @@ use crate::{
     cluster::checkpoint::StoredSourceCheckpoint,
     context::{PlatformContext, workflow_lease_name},
     documents::compatibility::CONNECTORS,
-    scheduler::{crashed_owners, former_offsets, handover, stored_tables},
+    scheduler::{awaited_owners, former_offsets, handover, stored_tables},
 };
 
 /// Maximum bytes of operator state per submission. The first checkpoint may exceed it.
@@ -244,8 +244,8 @@ impl PositionReplica for StoreReplica {
         Some(self.context.owner.node)
     }
 
-    async fn fate_of(&self, owner: &CrashedOwner) -> NodeFate {
-        crashed_owners::fate_of(&self.context, &self.workflow, owner).await
+    async fn fate_of(&self, owner: &AwaitedOwner) -> NodeFate {
+        awaited_owners::fate_of(&self.context, &self.workflow, owner).await
     }
 
     async fn wait_for_previous_owners(&self, stream: &str) {

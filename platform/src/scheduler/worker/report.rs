@@ -422,8 +422,10 @@ impl WorkerReporter {
         let mut last_report = LastReport::default();
         loop {
             let started = Instant::now();
+            // The last report must begin after the worker has delivered its backlogs.
+            let is_last = stop.is_cancelled();
             self.send(&mut last_report).await;
-            if stop.is_cancelled() {
+            if is_last {
                 return;
             }
             // Urgent changes skip the interval, after a short delay to batch them.

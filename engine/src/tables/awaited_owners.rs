@@ -1,56 +1,63 @@
-//! Marks the targets of a workflow whose crashed owner has been removed (I17).
+//! Marks the targets of a workflow if a former owner is removed before it has finished with its buffer (I17).
 //!
-//! Only that node knew its last commits, and what it had yet to deliver. A source of tables needs none of this,
-//! because its copies are doubted from the crash on.
+//! Only that node knew its last commits, and what it had yet to deliver. It has either crashed, or handed the
+//! workflow over with a backlog.
 
 use hermod_model::operations::{HealingObstacle, TargetLoss, TargetLossState};
 
 use super::{
     SaveUrgency, TableTracker,
-    losses::{CrashedOwner, NodeFate, now_ms},
+    losses::{AwaitedOwner, NodeFate, now_ms},
     state::TrackerState,
 };
 
 /// I9: beyond this many missing nodes, the oldest counts as removed.
-const CRASHED_OWNERS_MAX: usize = 16;
+const AWAITED_OWNERS_MAX: usize = 64;
+
+const REMOVED_REASON: &str =
+    "a former node of the workflow has not delivered the changes in its buffer";
 
 impl TableTracker {
-    /// Returns the nodes that have yet to return.
-    pub(crate) fn crashed_owners(&self) -> Vec<CrashedOwner> {
-        self.state.lock().crashed_owners.clone()
+    /// Returns the nodes that have yet to finish with a former buffer.
+    pub(crate) fn awaited_owners(&self) -> Vec<AwaitedOwner> {
+        self.state.lock().awaited_owners.clone()
     }
 
     /// Stops waiting for one of them, unless it is still missing.
-    pub(crate) fn record_fate(&self, owner: &CrashedOwner, fate: NodeFate) {
+    pub(crate) fn record_fate(&self, owner: &AwaitedOwner, fate: NodeFate) {
         let mut state = self.state.lock();
         match fate {
             NodeFate::Missing => return,
-            NodeFate::Returned => {}
+            NodeFate::Finished => {}
             // A renamed sink is known only once it has connected.
-            NodeFate::Removed if state.sinks_with_commits().is_empty() => return,
+            NodeFate::Removed if !state.watches_targets() => return,
             NodeFate::Removed => state.mark_removed_owner(),
         }
-        state.crashed_owners.retain(|other| other != owner);
+        state.awaited_owners.retain(|other| other != owner);
         state.touch(SaveUrgency::Now);
     }
 }
 
 impl TrackerState {
-    /// Notes that the previous run has crashed, and that this one does not have its buffer.
+    /// Awaits the node of the previous run, if that has left messages in another buffer, or may have.
     pub(super) fn await_previous_owner(&mut self, was_watching: bool) {
+        let has_crashed = self.may_strand_changes;
+        // The copies of tables are doubted from a crash on.
+        let is_awaited = self.has_backlog || (has_crashed && !self.is_listed);
         let previous = self.node.zip(self.former_stream.clone());
-        let Some((node, stream)) = previous.filter(|_| was_watching && !self.is_listed) else {
+        let Some((node, stream)) = previous.filter(|_| was_watching && is_awaited) else {
             return;
         };
 
-        self.crashed_owners.push(CrashedOwner {
+        self.awaited_owners.push(AwaitedOwner {
             node,
             stream,
+            has_crashed,
             noticed_ms: now_ms(),
         });
         self.touch(SaveUrgency::Now);
-        if self.crashed_owners.len() > CRASHED_OWNERS_MAX {
-            self.crashed_owners.remove(0);
+        if self.awaited_owners.len() > AWAITED_OWNERS_MAX {
+            self.awaited_owners.remove(0);
             self.mark_removed_owner();
         }
     }
@@ -61,6 +68,10 @@ impl TrackerState {
     }
 
     fn mark_removed_owner(&mut self) {
+        if self.is_listed {
+            return self.doubt_all(None, REMOVED_REASON);
+        }
+
         let mut loss = TargetLoss::new(TargetLossState::Marked, now_ms());
         loss.obstacle = Some(HealingObstacle::NodeRemoved);
         for sink in self.sinks_with_commits() {

@@ -1,15 +1,12 @@
-//! Finds out whether a node that has crashed with a workflow's file buffer is back, or gone for good (I17).
+//! Finds out whether a node has finished with a former file buffer of a workflow, or is gone for good (I17).
 
-use hermod_engine::internal::{CrashedOwner, NodeFate};
-use hermod_storage::{
-    ObjectKey, ObjectKind,
-    registry::{RegistryError, WorkerRecord},
-};
+use hermod_engine::internal::{AwaitedOwner, NodeFate};
+use hermod_storage::registry::{RegistryError, WorkerRecord};
 use tokio::time::timeout;
 
 use super::{
     former_offsets::{self, STORE_TIMEOUT},
-    handover::lost_marker_key,
+    handover::{self, lost_marker_key},
 };
 use crate::{
     base::{node_id::hex, worker_record},
@@ -21,18 +18,25 @@ use crate::{
 pub(super) async fn fate_of(
     context: &PlatformContext,
     workflow: &str,
-    owner: &CrashedOwner,
+    owner: &AwaitedOwner,
 ) -> NodeFate {
-    match timeout(STORE_TIMEOUT, find_fate(context, workflow, owner)).await {
-        Ok(Ok(fate)) => fate,
-        Ok(Err(_)) | Err(_) => NodeFate::Missing,
-    }
+    let error = match timeout(STORE_TIMEOUT, find_fate(context, workflow, owner)).await {
+        Ok(Ok(fate)) => return fate,
+        Ok(Err(error)) => error.to_string(),
+        Err(elapsed) => elapsed.to_string(),
+    };
+    tracing::debug!(
+        workflow,
+        error,
+        "cannot read what has become of a former owner; retrying"
+    );
+    NodeFate::Missing
 }
 
 async fn find_fate(
     context: &PlatformContext,
     workflow: &str,
-    owner: &CrashedOwner,
+    owner: &AwaitedOwner,
 ) -> Result<NodeFate, RegistryError> {
     let lost_marker = lost_marker_key(workflow, &owner.stream);
     if context.local_object(&lost_marker).await?.is_some() {
@@ -46,10 +50,11 @@ async fn find_fate(
         .max_by_key(|worker| worker.seen_ms);
 
     // A buffer without commits has nothing to report.
-    let has_run = former_offsets::is_reported(context, workflow, &owner.stream).await?
+    let has_run = !owner.has_crashed
+        || former_offsets::is_reported(context, workflow, &owner.stream).await?
         || worker.is_some_and(|worker| has_settled_again(context, worker, owner));
-    if has_run && !has_backlog(context, owner).await? {
-        return Ok(NodeFate::Returned);
+    if has_run && !has_backlog(context, workflow, owner).await? {
+        return Ok(NodeFate::Finished);
     }
 
     let raft = context.metadata.raft.as_ref();
@@ -65,7 +70,7 @@ async fn find_fate(
 fn has_settled_again(
     context: &PlatformContext,
     worker: &WorkerRecord,
-    owner: &CrashedOwner,
+    owner: &AwaitedOwner,
 ) -> bool {
     // The store's clock may be ahead of the one that noticed the crash, so the heartbeat must also be recent.
     let now_ms = context.store().now_ms();
@@ -76,11 +81,15 @@ fn has_settled_again(
 
 async fn has_backlog(
     context: &PlatformContext,
-    owner: &CrashedOwner,
+    workflow: &str,
+    owner: &AwaitedOwner,
 ) -> Result<bool, RegistryError> {
-    let key = ObjectKey::new(ObjectKind::Backlog, hex(owner.node));
-    let report = context.local_object(&key).await?;
-    let disk = report.and_then(|it| serde_json::from_slice::<ReportedDisk>(&it.document).ok());
-    let mut backlogs = disk.into_iter().flat_map(|disk| disk.streams);
+    let records = handover::read(context, Some(workflow)).await?;
+    if records.iter().any(|(_, it)| it.stream == owner.stream) {
+        return Ok(true);
+    }
+
+    let disk = ReportedDisk::of_node(context, owner.node).await?;
+    let mut backlogs = disk.streams.into_iter();
     Ok(backlogs.any(|backlog| backlog.stream == owner.stream && backlog.end > backlog.cursor))
 }
