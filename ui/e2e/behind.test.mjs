@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { createServer } from "node:http";
 import { after, before, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   apiRequest,
   auditPage,
@@ -17,6 +18,9 @@ import { startNode } from "./fixtures/node.mjs";
 import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
 
 const MESSAGES = 300;
+
+/** At this pace the backlog outlasts the loading of a page, even on a busy machine. */
+const CATCH_UP_DELAY_MS = 400;
 
 const healthy = (id) =>
   `edition: 2\nid: ${id}\nsource: { type: webhook, path: ${id} }\nsink: { type: file, filename: ${id}.ndjson }\n`;
@@ -51,7 +55,11 @@ const button = (name, within = page) => within.getByRole("button", { name, exact
 test("finds the slow step among 30 workflows, and applies its fix to the backlog", async (t) => {
   const received = [];
   const service = await listen(createServer((request, response) => request.pipe(response)));
-  const target = await startAcceptingService((body) => received.push(JSON.parse(body)));
+  let targetDelayMs = 0;
+  const target = await startAcceptingService(async (body) => {
+    received.push(JSON.parse(body));
+    await sleep(targetDelayMs);
+  });
   t.after(() => [service, target].forEach(({ close }) => close()));
   await apiRequest(page, "PUT", "/api/settings/alert_rules", { value: { lag: { limit: 2 } } });
 
@@ -92,6 +100,7 @@ test("finds the slow step among 30 workflows, and applies its fix to the backlog
   await dialog.getByText(/The backlog of \d+ messages keeps the old steps/).waitFor();
   await dialog.getByLabel("Apply the new steps to the backlog").check();
   assert.deepEqual(await auditPage(page), []);
+  targetDelayMs = CATCH_UP_DELAY_MS;
   await button("Publish", dialog).click();
   await dialog.waitFor({ state: "hidden" });
   await waitForStatus(page, "scores", (status) => status.version === 2);
@@ -100,6 +109,7 @@ test("finds the slow step among 30 workflows, and applies its fix to the backlog
   await openPage(page, "/workflows/scores");
   const headline = page.getByTestId("headline");
   await headline.getByText(/catching up, about/).waitFor();
+  targetDelayMs = 0;
   await headline.getByText("no backlog").waitFor();
   await headline.getByText("Running", { exact: true }).waitFor();
   assert.deepEqual(
