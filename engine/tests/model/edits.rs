@@ -313,7 +313,7 @@ fn i4_a_header_that_a_failing_message_lacks_holds_all_keys_until_it_is_given_up(
             sleep(Duration::from_secs(20)).await;
             let cause = workflow.flows()[0].bottleneck.clone().unwrap();
             assert!(cause.contains("after an edit"), "{cause}");
-            assert_eq!(workflow.status().buffered, 3);
+            assert!(!service.state().accepted.contains(&20));
 
             until(workflow, || workflow.status().buffered == 0).await;
             assert_eq!(workflow.status().dead_letters, Some(2));

@@ -84,6 +84,11 @@ impl GraphVersions {
         &self.all[count.saturating_sub(1)..]
     }
 
+    /// Returns whether all messages of this buffer have the key that they would have under any of its versions.
+    pub(crate) fn have_same_keys(&self) -> bool {
+        (self.handover.as_ref()).is_some_and(|terms| terms.input_keys.is_some())
+    }
+
     /// Returns whether any version does more than route messages to sinks.
     pub(super) fn may_take_long(&self) -> bool {
         let mut versions = self.all.iter();

@@ -9,6 +9,7 @@ use crate::{
     buffer::{BufferEntry, key_history::KeyHistory},
     delivery::{
         SinkDelivery,
+        dispatcher::GraphVersions,
         reload::{StepOutputs, rehearse},
     },
     plan::{LaneKey, UnknownKey},
@@ -51,6 +52,11 @@ impl KeyEdits {
             let versions = delivery.steps.versions.since(0);
             edits.extend(versions.iter().map(|version| version.from));
         }
+        // I13: comparing takes time, for which all keys would wait after each edit and restart.
+        if delivery.steps.versions.have_same_keys() {
+            edits.retain(|from| *from >= GraphVersions::NEXT_OWNER);
+        }
+
         Self {
             edits: edits.into_iter().collect(),
             history,

@@ -373,5 +373,6 @@ fn evaluator(
         compute,
         crash_watch: registration.and_then(|own| own.watch(&plan.id, &shared.buffer)),
         unreadable_marks: Arc::default(),
+        rehearsal_metrics: Arc::default(),
     }
 }

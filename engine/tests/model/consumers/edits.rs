@@ -108,9 +108,26 @@ fn i14_a_key_that_an_edit_holds_is_parked_once_it_fills_the_look_ahead() {
 }
 
 #[test]
-fn i14_a_lookup_that_fails_for_a_held_message_holds_new_ones_only_until_it_is_deleted() {
+fn i13_an_edit_that_leaves_the_key_alone_is_not_tried_on_earlier_messages() {
     for parked_keys in [0, 8] {
         let step = json!({"source": "doubles", "keys": ["n"], "to": "twice"});
+        let (mut scenario, _held) = edit_while_held(parked_keys, ("lookup", step), &[1, 2]);
+        let doubles = DoublingLookup::default();
+        doubles.fail_on(0.into());
+        let source = SinkPlan::for_lookup("doubles", "memory", Arc::new(doubles));
+        scenario.plan.sinks.push(source);
+
+        scenario.run(async |workflow| {
+            assert_eq!(seqs(&receive_exactly(workflow, 1).await), [3]);
+            assert!(receive(workflow, 1, HIDDEN, SECOND).await.is_empty());
+        });
+    }
+}
+
+#[test]
+fn i14_a_lookup_that_fails_for_a_held_message_holds_new_ones_only_until_it_is_deleted() {
+    for parked_keys in [0, 8] {
+        let step = json!({"source": "doubles", "keys": ["n"], "to": "n"});
         let (mut scenario, held) = edit_while_held(parked_keys, ("lookup", step), &[2]);
         let doubles = DoublingLookup::default();
         doubles.fail_on(0.into());
@@ -153,7 +170,7 @@ fn i14_keys_that_an_edit_swaps_are_parked_and_stay_in_order() {
 
 #[test]
 fn i14_a_queue_answers_while_a_lookup_fails_for_a_parked_message() {
-    let step = json!({"source": "doubles", "keys": ["n"], "to": "twice"});
+    let step = json!({"source": "doubles", "keys": ["n"], "to": "n"});
     let (mut scenario, held) = edit_while_held(8, ("lookup", step), &[2]);
     let doubles = DoublingLookup::default();
     let source = SinkPlan::for_lookup("doubles", "memory", Arc::new(doubles.clone()));

@@ -1,6 +1,6 @@
 //! What the evaluators of a workflow share.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use hermod_formats::Decoder;
 use hermod_sdk::Text;
@@ -39,6 +39,8 @@ pub(crate) struct EvaluatorContext {
     pub(crate) dead_letters: Option<DeadLetterQueue>,
     pub(crate) status: WorkflowStatusReporter,
     pub(crate) metrics: EngineMetrics,
+    /// What rehearsals count instead. Nobody reads it, and it is costly to create.
+    pub(crate) rehearsal_metrics: Arc<OnceLock<EngineMetrics>>,
     pub(crate) workflow: Text,
     pub(crate) source: Text,
     pub(crate) activity: StepActivity,
@@ -106,7 +108,10 @@ impl EvaluatorContext {
     pub(crate) fn with_versions(&self, versions: &GraphVersions) -> Self {
         Self {
             versions: versions.uncounted(),
-            metrics: EngineMetrics::new(),
+            metrics: self
+                .rehearsal_metrics
+                .get_or_init(EngineMetrics::new)
+                .clone(),
             ..self.out_of_turn()
         }
     }
