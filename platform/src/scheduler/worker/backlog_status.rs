@@ -190,7 +190,7 @@ impl BacklogStatus {
             .iter()
             .map(|(node, count)| format!("{count} on node `{node}`"));
         Some(format!(
-            "Acknowledged messages are stranded in orphaned backlogs: {}. If a node will not return, declare its backlog lost",
+            "Acknowledged messages are stranded in orphaned backlogs: {}. If a node will not return, declare its backlog lost on the Cluster page",
             counts.collect::<Vec<_>>().join(", ")
         ))
     }
