@@ -176,6 +176,9 @@ pub struct SinkCapabilities {
     /// Whether the sink uses an [`IntentLog`](crate::internal::IntentLog).
     #[doc(hidden)]
     pub logs_intents: bool,
+    /// Whether [`is_ordered_by_key`](crate::SinkConnector::is_ordered_by_key) holds for every message.
+    #[doc(hidden)]
+    pub always_orders_by_key: bool,
 }
 
 /// Limits on unflushed data for a sink with deferred confirmation. Written messages count as
@@ -217,6 +220,7 @@ impl SinkCapabilities {
             loads_blocks: false,
             requests: None,
             logs_intents: false,
+            always_orders_by_key: false,
         }
     }
 

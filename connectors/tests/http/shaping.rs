@@ -265,6 +265,7 @@ fn i4_rows_that_can_share_a_url_stay_in_one_order() {
             .configure(&config)
             .unwrap();
         assert_eq!(factory.is_ordered_by_key(&row), is_enough, "{path}");
+        assert!(!factory.terms().always_orders_by_key);
     }
 }
 

@@ -122,6 +122,33 @@ fn i4_a_new_shard_key_holds_only_the_values_of_parked_messages() {
     assert_holds_first(&service, &scenario, ["A", "C"]);
 }
 
+#[test]
+fn i4_an_edit_holds_a_key_by_which_the_sink_did_not_order_before() {
+    let mut service = KeyedService::new(RequestUnit::Message, 1000);
+    service.shared_by = Some("shared");
+    let mut scenario = KeyedScenario::new(&service, 0, 4);
+    scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+    scenario.set_edition(3);
+    set_steps(&mut scenario, &[".shared = true"]);
+    let by_team = |n, team: &'static str| message(n, team).with_key(team);
+    scenario.source.add([by_team(0, "A")]);
+    service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
+    scenario.run(async |workflow| {
+        until(workflow, || !service.state().requests.is_empty()).await;
+        stop(workflow).await;
+    });
+
+    set_steps(&mut scenario, &[".version = 2"]);
+    scenario.source.add([by_team(1, "A"), by_team(2, "B")]);
+    let accepted = scenario.run(async |workflow| {
+        until(workflow, || service.state().accepted.contains(&2)).await;
+        sleep(Duration::from_secs(5)).await;
+        service.fail(|_| None);
+        until(workflow, || workflow.status().buffered == 0).await;
+    });
+    assert_eq!(accepted, [2, 0, 1]);
+}
+
 /// Makes the source read its keys from a field, which the test must then give to new messages.
 pub(super) fn set_key_field(scenario: &mut KeyedScenario, field: &str) {
     scenario.set("shard_key", "key");
@@ -373,9 +400,11 @@ fn i4_an_edit_is_checked_on_new_messages_if_parked_ones_have_no_input() {
     };
     let item = |n: usize, team: usize| json!({"n": n, "team": format!("T{team}")});
 
-    for (edit, expected) in [
-        (".version = 2", vec![20, 22]),
-        (".team = downcase!(.team)", vec![20]),
+    for (edit, backlog_update, expected) in [
+        (".version = 2", 0, vec![20, 22]),
+        (".team = downcase!(.team)", 0, vec![20]),
+        (".version = 2", 1, vec![20, 22]),
+        ("if .n == 21 { .team = downcase!(.team) }", 1, vec![20]),
     ] {
         // Only four keys get a copy of so large an input.
         let orders = vec![
@@ -384,6 +413,7 @@ fn i4_an_edit_is_checked_on_new_messages_if_parked_ones_have_no_input() {
         ];
         let (service, mut scenario) = parked(&[SPLIT], orders, 6);
         set_steps(&mut scenario, &[SPLIT, edit]);
+        scenario.backlog_update = backlog_update;
         let last_parked = (0..6)
             .max_by_key(|team| hermod_sdk::fingerprint(format!("T{team}").as_bytes()))
             .unwrap();
@@ -398,7 +428,7 @@ fn i4_an_edit_is_checked_on_new_messages_if_parked_ones_have_no_input() {
             .await;
             sleep(Duration::from_secs(5)).await;
         });
-        assert_eq!(accepted, expected);
+        assert_eq!(accepted, expected, "{edit}, update {backlog_update}");
     }
 }
 

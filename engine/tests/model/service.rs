@@ -25,6 +25,8 @@ pub(super) struct KeyedService {
     state: Arc<Mutex<KeyedServiceState>>,
     /// If set, consumers pull the messages, and the service gets those that they delete.
     pub(super) queue: Option<QueueSettings>,
+    /// If set, all messages whose payload has this text stay in one order, whatever their keys.
+    pub(super) shared_by: Option<&'static str>,
 }
 
 #[derive(Default)]
@@ -46,6 +48,7 @@ impl KeyedService {
             keys,
             state: Arc::default(),
             queue: None,
+            shared_by: None,
         }
     }
 
@@ -136,7 +139,14 @@ impl SinkFactory for KeyedService {
     }
 
     fn terms(&self) -> SinkCapabilities {
-        SinkCapabilities::new().with_requests(self.unit)
+        let mut capabilities = SinkCapabilities::new().with_requests(self.unit);
+        capabilities.always_orders_by_key = self.shared_by.is_none();
+        capabilities
+    }
+
+    fn is_ordered_by_key(&self, message: &Message) -> bool {
+        self.shared_by
+            .is_none_or(|text| !String::from_utf8_lossy(&message.payload.bytes()).contains(text))
     }
 
     fn open(&self, _: SinkContext) -> OpenFuture<'_, Box<dyn Sink>> {

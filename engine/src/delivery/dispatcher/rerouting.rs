@@ -7,14 +7,19 @@
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
     ops::Range,
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
 use hermod_sdk::{Message, SinkRecord, Text};
 use tokio::time::timeout;
 
-use super::{ChunkEvaluator, EvaluatorContext, GraphVersions, failures::FailedMessage};
+use super::{
+    ChunkEvaluator, EvaluatorContext, GraphVersion, GraphVersions, failures::FailedMessage,
+};
 use crate::{
     buffer::{BufferEntry, former_steps::RouteAge},
     dead_letter::NewerRowPolicy,
@@ -89,6 +94,15 @@ impl Rerouting {
             row_sinks,
             reported: Mutex::default(),
         }
+    }
+
+    /// Returns the versions that updates have replaced, or `None` if some can no longer run.
+    pub(crate) fn replaced_versions(&self) -> Option<Vec<&GraphVersion>> {
+        let mut versions: Vec<&GraphVersion> = Vec::new();
+        for update in &self.updates {
+            versions.extend(update.former.as_ref()?.since(0).iter().map(Arc::as_ref));
+        }
+        Some(versions)
     }
 
     /// Returns whether [`candidates`](Self::candidates) may find any.

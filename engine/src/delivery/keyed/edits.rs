@@ -52,8 +52,12 @@ impl KeyEdits {
             let versions = delivery.steps.versions.since(0);
             edits.extend(versions.iter().map(|version| version.from));
         }
+        // I4: steps that leave the key alone can still change whether the sink orders a message by it.
+        let sink = &delivery.target.factory;
+        let is_key_enough =
+            *lanes != LaneKey::Key || sink.terms().always_orders_by_key || sink.queue().is_some();
         // I13: comparing takes time, for which all keys would wait after each edit and restart.
-        if delivery.steps.versions.have_same_keys() {
+        if is_key_enough && delivery.steps.versions.have_same_keys() {
             edits.retain(|from| *from >= GraphVersions::NEXT_OWNER);
         }
 

@@ -94,8 +94,7 @@ impl PassedMessages {
             keeps_rows && terms.requests.is_none() && stateful_kind(sink.kind).is_none()
         });
 
-        let rerouted = self.former.0.iter().filter(|_| plan.sinks.len() > 1);
-        let mut updates: Vec<BacklogUpdate> = rerouted
+        let mut updates: Vec<BacklogUpdate> = (self.former.0.iter())
             .map(|update| compile_update(update, plan, &current))
             .collect();
         // A sink may have dropped a parked message under steps that have come and gone since.

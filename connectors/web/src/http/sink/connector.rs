@@ -16,7 +16,7 @@ use hermod_sdk::{
 use reqwest::header::HeaderValue;
 
 use super::{
-    shape::{RequestShape, may_share_document, template_in},
+    shape::{RequestShape, may_share_document, replaces_documents, template_in},
     shared_urls::SharedUrls,
     signature::WebhookSigner,
 };
@@ -187,7 +187,8 @@ impl SinkConnector for HttpSinkConnector {
             HttpMode::Single => RequestUnit::Message,
             HttpMode::Ndjson | HttpMode::JsonArray => RequestUnit::Batch,
         };
-        let capabilities = SinkCapabilities::new().with_requests(unit);
+        let mut capabilities = SinkCapabilities::new().with_requests(unit);
+        capabilities.always_orders_by_key = !replaces_documents(options);
 
         // A service that takes deletes keeps a copy, and must also lose a row that leaves a filter.
         if options.on_delete.is_some() {

@@ -263,11 +263,14 @@ impl RequestShape {
     }
 }
 
+pub(super) fn replaces_documents(options: &HttpOptions) -> bool {
+    options.on_delete.is_some() || options.requests.method == HttpMethod::Put
+}
+
 /// I4: returns whether another row could have had this row's document, because the sink replaces
 /// documents at URLs that lack a part of the row's key.
 pub(super) fn may_share_document(options: &HttpOptions, message: &Message) -> bool {
-    let replaces = options.on_delete.is_some() || options.requests.method == HttpMethod::Put;
-    let Some(row) = message.row().filter(|_| replaces) else {
+    let Some(row) = message.row().filter(|_| replaces_documents(options)) else {
         return false;
     };
 

@@ -17,6 +17,7 @@ use crate::{
     buffer::BufferEntry,
     delivery::{
         SinkDelivery,
+        dispatcher::GraphVersion,
         keyed::{edits::KeyEdits, record::BARRIERS},
         reload::{ParkedEvaluator, rehearse_buffered},
     },
@@ -36,7 +37,16 @@ pub(super) struct KeyMoves {
     /// For each new key, the parked keys with messages that now have it, and the last such message.
     moved: HashMap<u64, HashMap<u64, u64>>,
     /// For each version, the parked keys with messages of it that have no input, and the last such message.
-    opaque: BTreeMap<u64, HashMap<u64, u64>>,
+    opaque: BTreeMap<OpaqueSteps, HashMap<u64, u64>>,
+}
+
+/// The steps that have given a parked message without its input its key.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum OpaqueSteps {
+    /// Those of the version that begins at this sequence number.
+    Version(u64),
+    /// Some that a fix has replaced.
+    Replaced,
 }
 
 impl KeyMoves {
@@ -64,9 +74,9 @@ impl KeyMoves {
         records: &BTreeSet<(u64, u64)>,
     ) -> BTreeSet<u64> {
         let mut disputed = BTreeSet::new();
-        for (&from, opaque) in &self.opaque {
+        for (&steps, opaque) in &self.opaque {
             // In doubt, all wait. A read also fails if they have stopped waiting, and are delivered.
-            let Some(found) = taken_from(delivery, from, opaque, records).await else {
+            let Some(found) = taken_from(delivery, steps, opaque, records).await else {
                 return records.iter().map(|(seq, _)| *seq).collect();
             };
             disputed.extend(found);
@@ -114,6 +124,10 @@ impl KeyMoves {
             .collect();
         let evaluated = evaluator.rehearse(&redefined).await?;
         for record in redefined {
+            if record.input.is_none() && record.backlog_update < evaluator.backlog_update {
+                let keys = self.opaque.entry(OpaqueSteps::Replaced).or_default();
+                keys.insert(record.key, record.seq);
+            }
             for output in evaluator.outputs_of(record, &evaluated) {
                 is_known &= self.insert(evaluator, record, &output.message);
             }
@@ -131,7 +145,7 @@ impl KeyMoves {
                     .for_seq(record.seq)
                     .map_or(0, |version| version.from);
                 self.opaque
-                    .entry(from)
+                    .entry(OpaqueSteps::Version(from))
                     .or_default()
                     .insert(record.key, record.seq);
                 is_known &= !is_redefined(evaluator, edits, record)
@@ -209,29 +223,37 @@ impl KeyMoves {
     }
 }
 
-/// Returns the messages that an earlier version would have given one of these keys, and their own has not.
-/// Returns `None` if that version cannot be tried on them.
+/// Returns the messages that earlier steps would have given one of these keys, and their own have not.
+/// Returns `None` if those steps cannot be tried on them.
 async fn taken_from(
     delivery: &SinkDelivery,
-    from: u64,
+    steps: OpaqueSteps,
     keys: &HashMap<u64, u64>,
     records: &BTreeSet<(u64, u64)>,
 ) -> Option<Vec<u64>> {
-    let [version, next, ..] = delivery.steps.versions.since(from) else {
-        return Some(Vec::new());
+    let (versions, first_seq): (Vec<&GraphVersion>, u64) = match steps {
+        OpaqueSteps::Version(from) => match delivery.steps.versions.since(from) {
+            [version, next, ..] => (vec![version], next.from),
+            _ => return Some(Vec::new()),
+        },
+        OpaqueSteps::Replaced => (delivery.steps.rerouting.replaced_versions()?, 0),
     };
-    let later = records.range((next.from, 0)..);
+    let later = records.range((first_seq, 0)..);
     let seqs: Vec<u64> = later.map(|(seq, _)| *seq).collect();
 
-    let rehearsal = rehearse_buffered(delivery.steps.as_if(version), delivery, &seqs);
-    let mut outputs = timeout(REHEARSAL_TIMEOUT, rehearsal).await.ok()?.ok()?;
-    outputs.retain(|&seq, outputs| {
-        outputs.iter().any(|output| {
-            let key = delivery.queue_of(RecordId { seq, part: 0 }, output);
-            keys.contains_key(&key) && !records.contains(&(seq, key))
-        })
-    });
-    Some(outputs.into_keys().collect())
+    let mut taken: Vec<u64> = Vec::new();
+    for version in versions {
+        let rehearsal = rehearse_buffered(delivery.steps.as_if(version), delivery, &seqs);
+        let mut outputs = timeout(REHEARSAL_TIMEOUT, rehearsal).await.ok()?.ok()?;
+        outputs.retain(|&seq, outputs| {
+            outputs.iter().any(|output| {
+                let key = delivery.queue_of(RecordId { seq, part: 0 }, output);
+                keys.contains_key(&key) && !records.contains(&(seq, key))
+            })
+        });
+        taken.extend(outputs.into_keys());
+    }
+    Some(taken)
 }
 
 fn merge_last(last_seqs: &mut HashMap<u64, u64>, others: HashMap<u64, u64>) {
