@@ -474,8 +474,9 @@ impl Engine {
         self.inner.options.log.clone().map(DataLog::new)
     }
 
-    /// Fails if the workflow is running.
-    fn ensure_not_running(&self, scope: &str) -> Result<(), StartError> {
+    /// Fails if a workflow, or the drain of an orphaned buffer, is running.
+    #[doc(hidden)]
+    pub fn ensure_not_running(&self, scope: &str) -> Result<(), StartError> {
         match self.running().get(scope) {
             Some(shared) if !shared.stopped.is_cancelled() => Err(StartError::Running {
                 workflow: shared.plan.id.clone(),

@@ -48,16 +48,23 @@ pub(super) async fn report_all(context: &PlatformContext) {
     drop(timeout(STORE_TIMEOUT, reports).await);
 }
 
-/// Reports the last commits of buffers that are delivered, without waiting until they are deleted.
-pub(super) async fn report_delivered(context: &PlatformContext, streams: &[&str]) {
+/// Reports the last commits of buffers that are delivered, without waiting until they are deleted. Returns the
+/// streams that have yet to be reported.
+pub(super) async fn report_delivered(context: &PlatformContext, streams: &[&str]) -> Vec<String> {
+    let mut unreported: Vec<String> = Vec::new();
     let backlogs = context.engine.backlogs().into_iter();
     for backlog in backlogs.filter(|it| it.is_orphaned() && streams.contains(&&*it.stream)) {
         if let Err(error) = context.engine.leave_offsets(&backlog.scope).await {
             let workflow = backlog.workflow;
             tracing::debug!(workflow, %error, "cannot report a former buffer's offset yet");
+            unreported.push(backlog.stream);
         }
     }
+
     report_all(context).await;
+    let offsets = context.engine.unreported_offsets().into_iter();
+    unreported.extend(offsets.map(|offset| offset.stream));
+    unreported
 }
 
 async fn report(context: &PlatformContext, offset: &FormerOffset) -> Result<(), TombstoneError> {

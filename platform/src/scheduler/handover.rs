@@ -482,9 +482,7 @@ pub(super) async fn release_delivered(
     let streams = records.iter().map(|(_, record)| &*record.stream);
     let delivered: Vec<&str> = streams.filter(|it| !in_use.contains(*it)).collect();
     if !delivered.is_empty() {
-        former_offsets::report_delivered(context, &delivered).await;
-        let unreported = context.engine.unreported_offsets().into_iter();
-        in_use.extend(unreported.map(|offset| offset.stream));
+        in_use.extend(former_offsets::report_delivered(context, &delivered).await);
     }
 
     let (remaining, delivered): (Vec<_>, Vec<_>) = records

@@ -331,6 +331,11 @@ impl PlatformControlHandler {
     /// Discards a backlog that is orphaned or has no workflow.
     async fn discard_backlog(&self, stream: &str) -> Result<Value, CommandError> {
         let backlog = self.find_unused(stream).await?;
+        let engine = &self.context.engine;
+        engine
+            .ensure_not_running(&backlog.scope)
+            .map_err(|error| CommandError::new(ErrorCode::Control, error))?;
+
         let messages = backlog.messages();
         // Write the audit entry first, so that nothing is discarded without one.
         let audit = AuditKind::BacklogDiscard
@@ -356,7 +361,6 @@ impl PlatformControlHandler {
         let recorded = registry.commit(transaction.record(entry)).await;
         recorded.map_err(store_failure)?;
 
-        let engine = &self.context.engine;
         let discarded = if backlog.is_orphaned() {
             engine.discard_orphaned(&backlog.scope).await
         } else {
