@@ -31,12 +31,18 @@ fn life() {
     assert!(fault != "ends", "injected crash");
     let bundle: serde_json::Value =
         serde_json::from_str(&fs::read_to_string(bundle).unwrap()).unwrap();
-    let file = PathBuf::from(bundle["sinks"][0]["config"]["filename"].as_str().unwrap());
+    let path = PathBuf::from(bundle["sinks"][0]["config"]["filename"].as_str().unwrap());
     let file = File::options()
         .create(true)
         .append(true)
-        .open(file)
+        .open(&path)
         .unwrap();
+    // A kill can cut a write at a page boundary. The `file` sink removes such a line too.
+    let written = fs::read(path).unwrap();
+    let last_newline = written.iter().rposition(|byte| *byte == b'\n');
+    file.set_len(last_newline.map_or(0, |at| at as u64 + 1))
+        .unwrap();
+
     let sink = Arc::new(FakeSink {
         fault,
         file,
