@@ -124,7 +124,7 @@ pub mod internal {
 
     pub mod stored_header {
         pub use crate::stored_header::{
-            SEPARATOR, decode_text, entry_of, first_values, has_entry, is_credential,
+            MASKED_KEY, SEPARATOR, decode_text, entry_of, first_values, has_entry, is_credential,
         };
     }
 }

@@ -5,6 +5,9 @@ use bytes::Bytes;
 /// Stands between the values of a repeated header.
 pub const SEPARATOR: &str = ", ";
 
+/// The key of a message whose key header reveals the source's secret. Such a header is not stored (I10).
+pub const MASKED_KEY: &str = "***";
+
 /// Parts of the names of headers that carry credentials.
 const CREDENTIAL_WORDS: &[&str] = &[
     "auth",

@@ -22,16 +22,16 @@ use hermod_connectors_kit::connection::rotating::RotatingSecret;
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
     Message, MessageMetadata, PushConnector, PushProtocol, PushRejection, PushRejectionKind,
-    PushReply, PushRequest, PushSource, SinkDurability, Text,
+    PushReply, PushRequest, PushSource, SinkDurability, Text, internal::stored_header::MASKED_KEY,
 };
-use http::Method;
+use http::{HeaderMap, Method};
 
 use crate::push::{
     self, PushBody,
     key::field_key,
     verified::{RequestVerifier, VerifiedBody},
 };
-use auth::{TokenMatcher, WebhookAuthenticator, token_in_parameter};
+use auth::{TokenMatcher, WebhookAuthenticator, token_in_parameter, tokens_in_header};
 use events::ProviderRequest;
 
 pub use config::{WebhookAuthentication, WebhookConfig, WebhookOptions};
@@ -93,13 +93,25 @@ impl WebhookEndpoint {
         token_in_parameter(pair).is_some_and(|token| self.is_secret(&token))
     }
 
-    /// Returns whether a header is the secret, or a URL with it, which proxies add (I10).
+    /// Returns whether a header presents the secret, or is a URL with it, which proxies add (I10).
     fn reveals_secret(&self, value: &[u8]) -> bool {
         let text = String::from_utf8_lossy(value);
-        self.is_secret(value)
+        let tokens = tokens_in_header(value);
+        tokens.iter().any(|token| self.is_secret(token))
             || text
                 .split(['?', '&'])
                 .any(|pair| self.is_secret_parameter(pair))
+    }
+
+    /// Returns a header's first value, unless that is masked (I10).
+    fn header_key(&self, headers: &HeaderMap, name: &str) -> Option<Bytes> {
+        let mut values = headers.get_all(name).iter();
+        let is_masked = self.options.mask_key == Some(true)
+            && values.any(|value| self.reveals_secret(value.as_bytes()));
+        if is_masked {
+            return Some(MASKED_KEY.into());
+        }
+        Some(Bytes::copy_from_slice(headers.get(name)?.as_bytes()))
     }
 
     /// Decodes the body. A provider's form becomes JSON, and so does the query of a `GET`.
@@ -171,8 +183,7 @@ impl PushSource for WebhookEndpoint {
         );
         let config = &self.options.endpoint;
         if let Some(name) = &config.key_header {
-            let value = request.headers.get(name);
-            message.key = value.map(|value| Bytes::copy_from_slice(value.as_bytes()));
+            message.key = self.header_key(request.headers, name);
         }
 
         let mut messages = match self.options.provider {

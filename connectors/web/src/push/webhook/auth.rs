@@ -26,6 +26,25 @@ const TOKEN_HEADERS: [&str; 5] = [
     "x-webhook-secret",
 ];
 
+/// Returns the tokens that a header such as `Authorization` may present.
+pub(super) fn tokens_in_header(value: &[u8]) -> Vec<Vec<u8>> {
+    let mut tokens: Vec<Vec<u8>> = vec![value.to_vec()];
+    let text = str::from_utf8(value).unwrap_or_default();
+    let Some((scheme, rest)) = text.split_once(' ') else {
+        return tokens;
+    };
+
+    if !scheme.eq_ignore_ascii_case("basic") {
+        tokens.push(rest.trim().into());
+    } else if let Ok(pair) = BASE64_STANDARD.decode(rest.trim()) {
+        // The secret is the password, or `USER:PASSWORD`.
+        let password = pair.splitn(2, |byte| *byte == b':').nth(1);
+        tokens.extend(password.map(<[u8]>::to_vec));
+        tokens.push(pair);
+    }
+    tokens
+}
+
 /// Returns the token in a `NAME=VALUE` pair of the query, which senders use if they cannot set headers.
 pub(super) fn token_in_parameter(pair: &str) -> Option<Vec<u8>> {
     let token = pair
@@ -139,23 +158,7 @@ impl WebhookAuthenticator {
             .flat_map(|name| request.headers.get_all(*name));
         let mut tokens: Vec<Vec<u8>> = headers.map(|value| value.as_bytes().to_vec()).collect();
         for value in request.headers.get_all(AUTHORIZATION) {
-            tokens.push(value.as_bytes().to_vec());
-            let (scheme, rest) = value
-                .to_str()
-                .unwrap_or_default()
-                .split_once(' ')
-                .unwrap_or_default();
-            if !scheme.eq_ignore_ascii_case("basic") {
-                tokens.push(rest.trim().into());
-            } else if let Ok(pair) = BASE64_STANDARD.decode(rest.trim()) {
-                // The secret is the password, or `USER:PASSWORD`.
-                tokens.extend(
-                    pair.splitn(2, |byte| *byte == b':')
-                        .nth(1)
-                        .map(<[u8]>::to_vec),
-                );
-                tokens.push(pair);
-            }
+            tokens.extend(tokens_in_header(value.as_bytes()));
         }
         tokens.extend(request.query.split('&').filter_map(token_in_parameter));
         if tokens.iter().any(|token| self.token.matches(token)) {

@@ -121,6 +121,16 @@ pub struct WebhookOptions {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(example = ["X-Tenant", "X-Acme-*"])]
     pub include_headers: Vec<String>,
+    /// Whether a `key_header` that reveals `secret` gives the key `***`. Defaults to `true` since
+    /// edition 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true, "x-edition" = {
+        "since": 3,
+        "default": true,
+        "with": "key_header",
+        "effect": "a `key_header` that reveals the secret gives the key `***`"
+    }))]
+    pub mask_key: Option<bool>,
     /// The verify token for Meta's subscription handshake. Defaults to `secret`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-advanced" = true))]
@@ -181,6 +191,7 @@ impl From<WebhookConfig> for WebhookOptions {
             provider: None,
             authentication: None,
             unwrap_batches: None,
+            mask_key: None,
             include_headers: Vec::new(),
             verify_token: None,
             public_url: None,

@@ -283,6 +283,29 @@ fn i10_token_in_a_forwarded_url_is_not_stored() {
 }
 
 #[test]
+fn i10_key_header_that_reveals_the_secret_is_masked_on_request() {
+    let key = |is_masked: bool, values: &[&str]| {
+        let source = open(&json!({
+            "path": "a", "secret": "s3cret", "key_header": "x-shop", "mask_key": is_masked,
+        }));
+        let pairs: Vec<_> = values.iter().map(|value| ("x-shop", *value)).collect();
+        let message = send(&source, (Method::POST, "token=s3cret"), &pairs, "{}");
+        message.unwrap().unwrap().key.unwrap()
+    };
+
+    assert_eq!(key(true, &["north", "south"]), "north");
+    for values in [
+        &["s3cret"][..],
+        &["Bearer s3cret"],
+        &["/a?token=s3cret"],
+        &["north", "s3cret"],
+    ] {
+        assert_eq!(key(true, values), "***", "{values:?}");
+        assert_eq!(key(false, values), values[0]);
+    }
+}
+
+#[test]
 fn i3_each_event_of_a_batch_has_its_own_id_and_name() {
     let first = r#"{"id":"a","source":"/s","type":"created","data":1.50}"#;
     let second = r#"{"id":"b","source":"/s","type":"deleted"}"#;
