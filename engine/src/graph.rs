@@ -205,6 +205,11 @@ impl CompiledGraph {
         }
     }
 
+    /// Returns whether a message enters behind the step that has put it into the buffer.
+    pub(crate) fn is_step_output(&self, message: &Message) -> bool {
+        matches!(self.entry_point(message), Some((_, Some(_))))
+    }
+
     /// Returns the decoder for a message at its entry point.
     pub(crate) fn decoder_of(&self, message: &Message) -> Option<&dyn Decoder> {
         match self.entry_point(message) {

@@ -200,6 +200,7 @@ impl KeyedDelivery {
         let issuer = Arc::new(TicketIssuer::new(
             delivery.clone(),
             mem::take(&mut setup.key_history),
+            setup.isolates_keys,
         ));
         let gates = (setup.access == BufferAccess::Park).then(|| setup.gates.clone());
 

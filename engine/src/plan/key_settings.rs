@@ -1,6 +1,6 @@
 //! The settings by which a workflow's sources give messages their keys.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use hermod_sdk::{Message, fingerprint, internal::stored_header};
@@ -140,7 +140,7 @@ impl KeySettings {
     }
 
     /// Returns each key that these settings may have given a message that was accepted with others.
-    /// `source` is the step at which it entered, unless a stateful step or a replay has made it.
+    /// `source` is the step at which it entered, if that is a source and still exists.
     pub(crate) fn keys_of(
         &self,
         message: &Message,
@@ -160,13 +160,34 @@ impl KeySettings {
             Some(SourceKey::Header(header)) => {
                 match message.metadata.get(&stored_header::entry_of(header)) {
                     Some(text) => return header_keys(text),
-                    None if headers.has(source, header) => None,
+                    None if headers.has(source, header) => {
+                        return Ok(vec![None, Some(stored_header::MASKED_KEY.into())]);
+                    }
                     None => return Err(UnknownKey),
                 }
             }
             Some(SourceKey::Default | SourceKey::Unstored(_)) | None => return Err(UnknownKey),
         };
         Ok(vec![key])
+    }
+
+    /// Returns the key of a stateful step's output, and those that these settings find in it.
+    /// The step's input is gone, so they miss a key whose field an earlier step has changed.
+    pub(crate) fn keys_of_output(
+        &self,
+        message: &Message,
+        accepted_with: AcceptedWith<'_>,
+    ) -> Result<Vec<Option<Bytes>>, UnknownKey> {
+        if self.sources.is_empty() {
+            return self.keys_of(message, None, accepted_with);
+        }
+
+        let mut keys: BTreeSet<Option<Bytes>> = [message.key.clone()].into();
+        for step in self.sources.keys() {
+            let found = self.keys_of(message, Some(step), accepted_with)?;
+            keys.extend(found.into_iter().flatten().map(Some));
+        }
+        Ok(keys.into_iter().collect())
     }
 
     fn of_source(&self, step: &str) -> Option<&SourceKey> {
@@ -253,7 +274,11 @@ mod tests {
             (header("X-Shop"), Some("in"), keys(&["north"])),
             (header("X-Twice"), Some("in"), keys(&["a", "a, b"])),
             (header("X-Long"), Some("in"), Err(UnknownKey)),
-            (header("X-Tenant-Id"), Some("in"), Ok(vec![None])),
+            (
+                header("X-Tenant-Id"),
+                Some("in"),
+                Ok(vec![None, Some("***".into())]),
+            ),
             (header("X-Tenant-Session"), Some("in"), Err(UnknownKey)),
             (header("X-Order"), Some("in"), Err(UnknownKey)),
             (field("order.id"), Some("other"), keys(&["old"])),

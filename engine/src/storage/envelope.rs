@@ -81,6 +81,13 @@ pub(crate) struct ReplayInfo {
     pub(crate) origin: Option<ReplayOf>,
 }
 
+impl ReplayInfo {
+    /// Returns `false` for a message that a resend repeats as it was ingested.
+    pub(crate) fn is_of_dead_letter(&self) -> bool {
+        self.origin.is_some() || !matches!(self.target, ReplayTarget::Decoder(_))
+    }
+}
+
 /// A message and its replay metadata.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct MessageEnvelope {

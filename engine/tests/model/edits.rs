@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hermod_engine::{AcknowledgmentLevel, Workflow};
+use hermod_engine::{AcknowledgmentLevel, ResendRequest, Workflow};
 use hermod_sdk::{Message, RequestFailure::Answered, RequestUnit};
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -195,10 +195,116 @@ fn i4_a_new_key_field_holds_only_the_keys_that_parked_messages_would_get() {
     assert_eq!(accepted, [2, 30]);
 }
 
+/// Changes the key from the team to the city while message 0 of team A fails. Returns what was accepted.
+fn key_by_city(service: &KeyedService, scenario: &mut KeyedScenario) -> Vec<usize> {
+    set_key_field(scenario, "city");
+    let by_city = |n, team| message(n, team).with_key(format!("city {team}"));
+    scenario.source.add([by_city(1, "A"), by_city(20, "C")]);
+
+    let mut accepted = scenario.run(async |workflow| {
+        until(workflow, || service.state().accepted.contains(&20)).await;
+        sleep(Duration::from_secs(5)).await;
+        service.fail(|_| None);
+        until(workflow, || workflow.status().buffered == 0).await;
+    });
+    accepted.retain(|n| *n != 10);
+    accepted
+}
+
+/// Returns a workflow with keys by team, whose first message fails.
+fn failing_team(parked_keys: usize) -> (KeyedService, KeyedScenario) {
+    let service = KeyedService::new(RequestUnit::Message, 1000);
+    let mut scenario = KeyedScenario::new(&service, 0, 4);
+    scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+    scenario.limits.parked_keys = parked_keys;
+    scenario.set_edition(3);
+    set_key_field(&mut scenario, "team");
+
+    let by_team = |n, team: &'static str| message(n, team).with_key(team);
+    scenario.source.add([by_team(0, "A"), by_team(10, "B")]);
+    service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
+    (service, scenario)
+}
+
+#[test]
+fn i13_a_new_key_holds_only_the_key_that_it_finds_in_a_stateful_steps_output() {
+    for parked_keys in [0, 8] {
+        let (service, mut scenario) = failing_team(parked_keys);
+        let graph = &mut scenario.plan.graph;
+        (graph.nodes).push(node("once", "deduplicate", "", json!({"by": ["n"]})));
+        graph.edges = vec![edge("source", "once", ""), edge("once", "to-out", "")];
+        scenario.run(async |workflow| {
+            until(workflow, || service.state().accepted == [10]).await;
+            sleep(Duration::from_secs(30)).await;
+            stop(workflow).await;
+        });
+
+        assert_eq!(key_by_city(&service, &mut scenario), [20, 0, 1]);
+    }
+}
+
+#[test]
+fn i4_a_new_key_holds_the_key_of_a_resent_message() {
+    let (service, mut scenario) = failing_team(0);
+    scenario.run_with_log(async |workflow, log| {
+        until(workflow, || service.state().accepted == [10]).await;
+        service.fail(|numbers| [0, 10].contains(&numbers[0]).then_some(Answered));
+        let request = ResendRequest {
+            seqs: (1, 2),
+            contains: None,
+            sinks: vec!["out".into()],
+        };
+        let resent = workflow.resend(log, &request, |_, _| true).await;
+        assert_eq!(resent.unwrap().unwrap().0, 1);
+        workflow.drain(Duration::from_secs(10)).await;
+    });
+
+    set_key_field(&mut scenario, "city");
+    let by_city = |n, team| message(n, team).with_key(format!("city {team}"));
+    scenario.source.add([by_city(11, "B"), by_city(20, "C")]);
+    let accepted = scenario.run(async |workflow| {
+        until(workflow, || service.state().accepted.contains(&20)).await;
+        sleep(Duration::from_secs(5)).await;
+        service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
+        until(workflow, || service.state().accepted.contains(&11)).await;
+    });
+    assert_eq!(accepted, [20, 10, 11]);
+}
+
+#[test]
+fn i13_a_new_key_holds_nothing_for_a_replayed_dead_letter() {
+    for parked_keys in [0, 8] {
+        let (service, mut scenario) = failing_team(parked_keys);
+        scenario.set("dead_letter_after", 5_000);
+        scenario.run(async |workflow| {
+            for n in 12..17 {
+                sleep(Duration::from_secs(2)).await;
+                scenario.source.add([message(n, "B").with_key("B")]);
+            }
+            until(workflow, || workflow.status().dead_letters == Some(1)).await;
+            until(workflow, || workflow.status().buffered == 0).await;
+            workflow.drain(Duration::from_secs(10)).await;
+        });
+
+        scenario.set("dead_letter_after", 3_600_000);
+        scenario.run(async |workflow| {
+            let letters = workflow.dead_letters().unwrap().list(0, 1).unwrap();
+            workflow.replay(&[letters[0].seq]).await.unwrap();
+            scenario.source.add([message(11, "B").with_key("B")]);
+            sleep(Duration::from_secs(30)).await;
+            workflow.drain(Duration::from_secs(10)).await;
+        });
+
+        let accepted = key_by_city(&service, &mut scenario);
+        assert_eq!(accepted[2..], [0], "{accepted:?}");
+    }
+}
+
 #[test]
 fn i13_a_new_key_header_holds_only_the_keys_that_a_waiting_message_may_have_had() {
-    let cases: [(Option<&str>, Option<&[u8]>); 5] = [
+    let cases: [(Option<&str>, Option<&[u8]>); 6] = [
         (None, None),
+        (None, Some(b"***")),
         (Some("a, b"), Some(b"a")),
         (Some("a, b"), Some(b"a, b")),
         (Some("ü"), Some("ü".as_bytes())),

@@ -18,7 +18,7 @@ use hermod_sdk::{
     RequestUnit,
 };
 use hermod_testkit::{WAIT_TIMEOUT, is_long_run};
-use hermod_wal::{LogOptions, disk::SimDisk};
+use hermod_wal::{Log, LogOptions, disk::SimDisk};
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use tempfile::TempDir;
 use tokio::time::sleep;
@@ -98,6 +98,10 @@ impl KeyedScenario {
 
     /// Runs the workflow during `script`, then kills it. Returns what the service accepted.
     pub(super) fn run(&self, script: impl AsyncFnOnce(&Workflow)) -> Vec<usize> {
+        self.run_with_log(async |workflow, _| script(workflow).await)
+    }
+
+    pub(super) fn run_with_log(&self, script: impl AsyncFnOnce(&Workflow, &Log)) -> Vec<usize> {
         let disk = self.disk.borrow().clone();
         let log = disk.as_ref().map_or_else(
             || open_log(self.dir.path()),
@@ -118,7 +122,7 @@ impl KeyedScenario {
                 sinks: Vec::new(),
             };
             hermod_engine::internal::give_orders(&engine, "w", orders);
-            script(&engine.start(self.plan.clone()).await.unwrap()).await;
+            script(&engine.start(self.plan.clone()).await.unwrap(), &log).await;
             self.disk
                 .replace(disk.map(|disk| disk.crash(disk.counts().steps)));
         }));

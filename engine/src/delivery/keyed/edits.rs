@@ -3,17 +3,19 @@
 
 use std::{collections::BTreeSet, iter, sync::Arc};
 
+use bytes::Bytes;
 use hermod_sdk::Message;
 
 use crate::{
     buffer::{BufferEntry, key_history::KeyHistory},
     delivery::{
         SinkDelivery,
-        dispatcher::GraphVersions,
+        dispatcher::{GraphVersion, GraphVersions},
         reload::{StepOutputs, rehearse},
     },
     plan::{LaneKey, UnknownKey},
     primitives::stop::StopReason,
+    storage::envelope::ReplayInfo,
 };
 
 pub(super) struct KeyEdits {
@@ -21,6 +23,7 @@ pub(super) struct KeyEdits {
     history: KeyHistory,
     /// In ascending order.
     edits: Vec<u64>,
+    isolates_keys: bool,
 }
 
 /// What an edit would have made of earlier messages.
@@ -41,7 +44,11 @@ impl EditRehearsal {
 }
 
 impl KeyEdits {
-    pub(super) fn new(delivery: Arc<SinkDelivery>, mut history: KeyHistory) -> Self {
+    pub(super) fn new(
+        delivery: Arc<SinkDelivery>,
+        mut history: KeyHistory,
+        isolates_keys: bool,
+    ) -> Self {
         let lanes = &delivery.ordering.lanes;
         if *lanes != LaneKey::Key {
             history = KeyHistory::default();
@@ -65,6 +72,7 @@ impl KeyEdits {
             edits: edits.into_iter().collect(),
             history,
             delivery,
+            isolates_keys,
         }
     }
 
@@ -94,19 +102,11 @@ impl KeyEdits {
             return Ok(EditRehearsal::default());
         };
 
-        let settings = self.history.settings_at(edit);
         let mut rehearsal = EditRehearsal::default();
         let mut rounds: Vec<Vec<BufferEntry>> = Vec::new();
         for input in inputs {
-            let is_original = input.replay.is_none();
-            let source = version.graph.source_of(&input.message);
-            let accepted_with = self.history.accepted_with(input.seq);
-            let keys = settings
-                .keys_of(
-                    &input.message,
-                    source.filter(|_| is_original),
-                    accepted_with,
-                )
+            let keys = self
+                .keys_of(&input, edit, version)
                 .unwrap_or_else(|UnknownKey| {
                     rehearsal.unknown.insert(input.seq);
                     vec![input.message.key.clone()]
@@ -125,5 +125,30 @@ impl KeyEdits {
             rehearsal.rounds.push(outputs.await?);
         }
         Ok(rehearsal)
+    }
+
+    /// Returns each key with which an earlier message may have entered the steps of an edit.
+    fn keys_of(
+        &self,
+        input: &BufferEntry,
+        edit: u64,
+        version: &GraphVersion,
+    ) -> Result<Vec<Option<Bytes>>, UnknownKey> {
+        let message = &input.message;
+        // I4: a dead letter has left the order, and would keep its key if it were replayed after the edit.
+        if input
+            .replay
+            .as_ref()
+            .is_some_and(ReplayInfo::is_of_dead_letter)
+        {
+            return Ok(vec![message.key.clone()]);
+        }
+
+        let settings = self.history.settings_at(edit);
+        let accepted_with = self.history.accepted_with(input.seq);
+        if self.isolates_keys && version.graph.is_step_output(message) {
+            return settings.keys_of_output(message, accepted_with);
+        }
+        settings.keys_of(message, version.graph.source_of(message), accepted_with)
     }
 }

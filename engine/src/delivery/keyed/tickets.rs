@@ -19,10 +19,14 @@ pub(super) struct TicketIssuer {
 }
 
 impl TicketIssuer {
-    pub(super) fn new(delivery: Arc<SinkDelivery>, history: KeyHistory) -> Self {
+    pub(super) fn new(
+        delivery: Arc<SinkDelivery>,
+        history: KeyHistory,
+        isolates_keys: bool,
+    ) -> Self {
         Self {
             may_reorder: delivery.plan.ordered && delivery.target.factory.spec().partial,
-            edits: Arc::new(KeyEdits::new(delivery.clone(), history)),
+            edits: Arc::new(KeyEdits::new(delivery.clone(), history, isolates_keys)),
             delivery,
         }
     }

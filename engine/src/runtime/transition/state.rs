@@ -156,8 +156,11 @@ impl BacklogState {
 
     /// Returns whether new settings would give keys that cannot be computed to some messages from `oldest` on.
     pub(super) fn hides_keys(&self, settings: &KeySettings, oldest: u64) -> bool {
+        self.changes_keys(settings) && !self.keys.can_rekey(settings, oldest)
+    }
+
+    pub(super) fn changes_keys(&self, settings: &KeySettings) -> bool {
         self.keys.settings_at(self.end).fingerprint != settings.fingerprint
-            && !self.keys.can_rekey(settings, oldest)
     }
 
     /// Returns whether a version keeps its messages and dead letters on another server.

@@ -11,6 +11,7 @@ use crate::{
 const STATE_WARNING: &str =
     " A message that a stateful step has already taken gets only the new steps after that one.";
 const ROUTING_WARNING: &str = " With the new steps, a message that moves to a sink which has already passed it becomes a dead letter for that sink.";
+const KEY_WARNING: &str = "Waiting messages keep their old keys behind a stateful step, so messages with the new keys may pass them.";
 
 /// What a summary needs besides the transition.
 pub(crate) struct EditCircumstances<'a> {
@@ -48,6 +49,8 @@ impl Transition {
                 "is new, and gets the messages that arrive from now on.",
             )
         }));
+
+        effects.extend(keys_behind_state(edit));
 
         // A stopped workflow is not replaced, and `--drop-removed-sinks` may follow its edit.
         let mut obstacle = self.obstacle_to_start(edit);
@@ -233,6 +236,20 @@ fn hidden_keys(edit: &EditCircumstances<'_>) -> Option<String> {
             )
         })
     })
+}
+
+/// Describes what a new key means for the messages that pass a stateful step (I16).
+fn keys_behind_state(edit: &EditCircumstances<'_>) -> Option<ActionEffect> {
+    let EditCircumstances { plan, state, .. } = edit;
+    let mut sinks = plan.sinks.iter();
+    let is_affected = state.changes_keys(&plan.options.key_settings)
+        && state
+            .sinks
+            .values()
+            .any(|sink| sink.waiting + sink.held > 0)
+        && sinks.clone().any(|sink| stateful_kind(sink.kind).is_some())
+        && sinks.any(|sink| plan.ordering_key(sink).lanes == LaneKey::Key);
+    is_affected.then(|| ActionEffect::of_workflow(KEY_WARNING.to_owned()))
 }
 
 fn describe(removal: &SinkRemoval) -> Option<ActionEffect> {
