@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use hermod_api::ErrorCode;
+use hermod_engine::internal::have_same_key;
 use hermod_host::{
     client::{ApiClient, RequestBodyOrigin},
     console::output,
@@ -30,6 +31,7 @@ pub(super) fn plan<'a>(
 ) -> Result<EditPlans<'a>, CommandError> {
     let mut plans = EditPlans::new();
     for workflow in files.workflows() {
+        let bundle = bundle_of(client, files, workflow)?;
         let request = client.request(Method::POST, &["workflows", workflow.id, "plan"]);
         let response = arguments
             .orders
@@ -38,7 +40,7 @@ pub(super) fn plan<'a>(
                 "apply_to_backlog",
                 arguments.apply_to_backlog.then_some("true"),
             )
-            .body(&bundle_of(client, files, workflow)?)
+            .body(&bundle)
             .with_origin(RequestBodyOrigin::at(workflow.document, ""))
             .send();
         let plan: EditPlan = match response {
@@ -56,7 +58,7 @@ pub(super) fn plan<'a>(
         };
 
         if let Some(refusal) = edit::refusal(workflow.id, &plan) {
-            if workflow.differs(client)? {
+            if workflow.differs(client)? || has_new_key(client, files, &bundle)? {
                 return Err(refusal);
             }
             output::error_line(format!("warning: {}", refusal.message));
@@ -64,11 +66,16 @@ pub(super) fn plan<'a>(
         plans.insert(workflow.id, plan);
     }
 
-    if !arguments.dry_run {
-        for (id, plan) in &plans {
-            for sentence in edit::sentences(plan) {
-                output::error_line(format!("warning: workflow `{id}`: {sentence}"));
-            }
+    for workflow in files.workflows() {
+        let sentences: Vec<&str> = (plans.get(workflow.id).into_iter())
+            .flat_map(edit::sentences)
+            .collect();
+        // A dry run lists them under the workflow, unless only its parts change.
+        if sentences.is_empty() || arguments.dry_run && workflow.differs(client)? {
+            continue;
+        }
+        for sentence in sentences {
+            output::error_line(format!("warning: workflow `{}`: {sentence}", workflow.id));
         }
     }
     for sink in arguments.orders.sinks() {
@@ -82,6 +89,28 @@ pub(super) fn plan<'a>(
         }
     }
     Ok(plans)
+}
+
+/// Returns whether the files change the key of one of a bundle's sources, which is an edit of its workflow.
+fn has_new_key(
+    client: &ApiClient,
+    files: &ApplyPlan<'_>,
+    bundle: &Value,
+) -> Result<bool, CommandError> {
+    let kind = ApplyObjectKind::Source;
+    let sources = bundle[kind.collection()].as_array().into_iter().flatten();
+    for source in sources.filter_map(|source| files.find(kind, ConnectorRef::from(source).id()?)) {
+        let stored = client.find(&[kind.collection(), source.id])?;
+        let before = stored.as_ref().and_then(|it| it.body["config"].as_object());
+        let after = source.members.get("config").and_then(Value::as_object);
+        if before
+            .zip(after)
+            .is_some_and(|(before, after)| !have_same_key(before, after))
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Returns a workflow's own file, followed by the parts that it takes from other files or the server.

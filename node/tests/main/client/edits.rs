@@ -239,12 +239,16 @@ fn i13_a_key_that_the_backlog_lacks_is_refused_while_the_workflow_runs() {
     assert!(!warnings.contains("all keys"), "{warnings}");
 
     write("key_header", "x-customer");
+    fixture.fails(1, &["apply", "-f", "w.json", "--dry-run"]);
     let refused = fixture.fails(1, &apply);
     assert!(refused.contains("all keys would wait"), "{refused}");
     assert!(!refused.contains("concurrently"), "{refused}");
 
     fixture.ok(&["workflow", "stop", "orders"]);
-    wait_for("the edit to be accepted", || {
-        fixture.run(&apply).status.success()
+    wait_for("a dry run to accept the edit, and to show its plan", || {
+        let preview = fixture.run(&["apply", "-f", "w.json", "--dry-run"]);
+        let warning = "warning: workflow `orders`: The messages that wait for";
+        preview.status.success() && crate::process::text(&preview.stderr).contains(warning)
     });
+    fixture.ok(&apply);
 }
