@@ -54,6 +54,7 @@ mod setting;
 mod short_form;
 mod sign_in;
 mod sink_control;
+mod source_key;
 mod status_cache;
 mod stream;
 mod tables;

@@ -24,7 +24,7 @@ use super::{
     etag::etag,
     filter::list_filtered,
     request::{ApiRequest, ApiResponse},
-    resources, secret,
+    resources, secret, source_key,
 };
 use crate::{
     clock::rfc3339_ms,
@@ -227,7 +227,7 @@ pub(crate) async fn update(
     let key = ObjectKey::new(kind, id.as_str());
     dependents::check_change(&context, &request, &[(&key, &document)], None).await?;
     if kind == ObjectKind::Source {
-        dependents::check_new_key(&context, (&key, &document), &stored.document).await?;
+        source_key::ensure_accepted(&context, (&key, &document), &stored.document).await?;
     }
     let list_name = format!("{}s", direction_name(direction));
     let change = json!({ &list_name: [&document] });

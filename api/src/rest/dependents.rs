@@ -3,11 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use hermod_engine::internal::{Edition, have_same_key};
-use hermod_model::{
-    document::{BundleRef, ConnectorRef},
-    resources::EditRequest,
-};
+use hermod_engine::internal::Edition;
+use hermod_model::document::{BundleRef, ConnectorRef};
 use hermod_storage::{
     ObjectKey, ObjectKind,
     internal::{attach_connections, object_name},
@@ -19,7 +16,7 @@ use super::{
     connector_kind::CONNECTION_LISTS,
     context::ApiContext,
     deferred_versions,
-    error::{conflict, error_at, errors_only, forbidden, reject_if_any},
+    error::{error_at, errors_only, forbidden, reject_if_any},
     request::ApiRequest,
 };
 use crate::{diagnostic::DocumentDiagnostic, http::problem::HttpProblem};
@@ -72,36 +69,6 @@ pub(super) async fn check_change(
         reject_if_any(new_errors(context, id, changes).await?)?;
         // Validation does not yield, and a sink may be used by thousands of workflows.
         tokio::task::yield_now().await;
-    }
-    Ok(())
-}
-
-/// Rejects a source's new key if the plan of a workflow in edition 3 refuses it (I13).
-pub(super) async fn check_new_key(
-    context: &ApiContext,
-    change: ChangedConnection<'_>,
-    stored: &Map<String, Value>,
-) -> Result<(), HttpProblem> {
-    let (key, document) = change;
-    let [before, after] = [stored, document].map(|source| source.get("config")?.as_object());
-    if before
-        .zip(after)
-        .is_none_or(|(before, after)| have_same_key(before, after))
-    {
-        return Ok(());
-    }
-
-    for id in context.registry.users_of(key).await? {
-        let workflow = context.workflow(&id).await?.document;
-        if Edition::of_workflow(&workflow).isolates_keys() {
-            let bundle = bundle_with(context, &workflow, &[change]).await?;
-            let plan = context
-                .plan_edit(&id, &bundle, &EditRequest::default())
-                .await;
-            if let Some(refusal) = plan.refusal {
-                return Err(conflict(format!("workflow `{id}`: {refusal}")));
-            }
-        }
     }
     Ok(())
 }

@@ -65,19 +65,26 @@ impl KeyHistory {
             .map_or(&self.initial, |(_, settings)| settings)
     }
 
-    /// Returns the settings with which a message was ingested, and the headers that were stored with it.
-    pub(crate) fn accepted_with(&self, seq: u64) -> AcceptedWith<'_> {
+    /// Returns the settings with which a message was appended, and the headers that were stored when it
+    /// first arrived. The two sequence numbers differ for a resent message.
+    pub(crate) fn accepted_with(&self, seq: u64, first_arrival: u64) -> AcceptedWith<'_> {
         AcceptedWith {
             keys: self.settings_at(seq),
-            headers: self.headers.headers_at(seq),
+            headers: self.headers.headers_at(first_arrival),
         }
     }
 
     /// Returns whether new settings can be applied to all messages from `oldest` on.
-    pub(crate) fn can_rekey(&self, settings: &KeySettings, oldest: u64) -> bool {
+    /// Those below `resent_until` may first have arrived at any earlier time.
+    pub(crate) fn can_rekey(&self, settings: &KeySettings, oldest: u64, resent_until: u64) -> bool {
         let changes = self.changes().chain(self.headers.changes());
         let mut starts = changes.filter(|from| *from > oldest).chain([oldest]);
-        starts.all(|seq| settings.can_rekey(self.accepted_with(seq)))
+        starts.all(|seq| {
+            let earlier = self.headers.changes().chain([0]);
+            let mut arrivals =
+                (earlier.filter(|from| *from < seq && seq < resent_until)).chain([seq]);
+            arrivals.all(|arrival| settings.can_rekey(self.accepted_with(seq, arrival)))
+        })
     }
 
     /// Makes no header count as stored.
@@ -108,7 +115,7 @@ impl KeyHistory {
         headers: &StoredHeaders,
         backlog: &Range<u64>,
     ) {
-        self.headers.continue_with(headers, backlog);
+        self.headers.change_at(backlog.end, headers);
 
         let begun = self
             .changes

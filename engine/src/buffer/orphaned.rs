@@ -164,8 +164,8 @@ pub(crate) fn is_level_delivered(log: &Log, scope: &str) -> bool {
     level.is_some_and(|level| level == AcknowledgmentLevel::Delivered.as_str().as_bytes())
 }
 
-/// Returns the sequence number after the last replayed dead letter in a buffer.
-fn replayed_end(log: &Log, scope: &str) -> u64 {
+/// Returns the sequence number after the last replayed or resent message in a buffer.
+pub(crate) fn replayed_end(log: &Log, scope: &str) -> u64 {
     stored_number(log, &keys::replayed(scope)).unwrap_or(0)
 }
 

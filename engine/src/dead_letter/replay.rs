@@ -204,7 +204,7 @@ impl DeadLetterQueue {
         result.inspect_err(|_| self.key_queues.on_replay_failed(dead_letters))?;
         let mut batch = Batch::new();
         let end = first + dead_letters.len() as u64;
-        buffer.record_end(log, end, &mut batch);
+        buffer.record_end(end, &mut batch);
         pending_replays::record(&mut batch, &buffer.scope, start..end);
         // No need to wait: until this write lands, the buffer is assumed to contain replays.
         drop(log.append(batch));

@@ -12,7 +12,7 @@ use hermod_wal::{Batch, Log, StreamId};
 
 use super::{DeadLetter, DeadLetterError};
 use crate::{
-    buffer::orphaned::{self, stream_of},
+    buffer::orphaned::stream_of,
     plan::AcknowledgmentLevel,
     storage::{cursor::StoredCursor, envelope::ReplayTarget, keys, log::LogError},
 };
@@ -107,27 +107,20 @@ impl ReplayBuffer {
         self.scope.contains('~')
     }
 
-    /// Returns whether the buffer would be dropped after a takeover unless it is marked as
-    /// containing replays, which no source can redeliver.
-    fn is_dropped_on_takeover(&self, log: &Log) -> bool {
-        !self.is_orphaned() && orphaned::is_level_delivered(log, &self.scope)
-    }
-
     /// Adds the buffer's metadata to a replay batch.
     pub(crate) fn record(&self, log: &Log, dead_letters: &[DeadLetter], batch: &mut Batch) {
-        if self.is_dropped_on_takeover(log) {
-            // Sequence numbers are not assigned until the batch is appended.
-            let unknown_end = u64::MAX;
-            batch.set(&keys::replayed(&self.scope), &unknown_end.to_le_bytes());
-        }
         if self.is_orphaned() {
-            self.record_orphaned(log, dead_letters, batch);
+            return self.record_orphaned(log, dead_letters, batch);
         }
+
+        // Sequence numbers are not assigned until the batch is appended.
+        let unknown_end = u64::MAX;
+        batch.set(&keys::replayed(&self.scope), &unknown_end.to_le_bytes());
     }
 
     /// Records in a batch that all replays in the buffer are below `end`.
-    pub(crate) fn record_end(&self, log: &Log, end: u64, batch: &mut Batch) {
-        if self.is_dropped_on_takeover(log) {
+    pub(crate) fn record_end(&self, end: u64, batch: &mut Batch) {
+        if !self.is_orphaned() {
             batch.set(&keys::replayed(&self.scope), &end.to_le_bytes());
             batch.reserved();
         }

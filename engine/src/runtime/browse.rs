@@ -322,7 +322,7 @@ pub(super) async fn finish_resend(
 
     let mut batch = Batch::new();
     if let Some(first) = first {
-        buffer.record_end(log, first.0 + count as u64, &mut batch);
+        buffer.record_end(first.0 + count as u64, &mut batch);
     }
     if !batch.is_empty() {
         // No need to wait: until this write lands, the buffer is assumed to contain replays.

@@ -4,6 +4,7 @@
 //! [`summary`] puts it in words, and in the takeover, which commits it. The backlog moves in between,
 //! so the second plan may refuse what the first has accepted. The running version then goes on.
 
+mod key_effects;
 mod renaming;
 mod state;
 mod summary;

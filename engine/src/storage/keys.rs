@@ -26,7 +26,7 @@
 //! | `taken/{workflow}` | register | dead letters taken over from other nodes, until the dead-letter sink is notified |
 //! | `level/{workflow}` | register | acknowledgment level at which the buffer is written |
 //! | `keep/{workflow}` | register | how long the last run retained delivered messages, in milliseconds, u64; absent without `keep` |
-//! | `replayed/{workflow}` | register | sequence number after the last replayed dead letter in the buffer, u64 |
+//! | `replayed/{workflow}` | register | sequence number after the last replayed or resent message in the buffer, u64 |
 //! | `store/{workflow}` | register | the metadata store whose lease issued the last epoch; absent without a store |
 //! | `mem/{workflow}/{node}` | stream | state of a stateful operator ([`crate::state`]) |
 //! | `held/{workflow}/{node}` | register | number of messages that a stateful operator holds, u64 ([`super::held`]) |

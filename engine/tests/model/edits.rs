@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use hermod_engine::{AcknowledgmentLevel, ResendRequest, Workflow};
 use hermod_sdk::{Message, RequestFailure::Answered, RequestUnit};
+use hermod_wal::Log;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -239,8 +240,81 @@ fn i13_a_new_key_holds_only_the_key_that_it_finds_in_a_stateful_steps_output() {
             stop(workflow).await;
         });
 
+        set_key_field(&mut scenario, "city");
+        assert!(scenario.planned_effects().contains("behind a stateful"));
         assert_eq!(key_by_city(&service, &mut scenario), [20, 0, 1]);
     }
+}
+
+async fn resend(workflow: &Workflow, log: &Log, seq: u64) {
+    let request = ResendRequest {
+        seqs: (seq, seq + 1),
+        contains: None,
+        sinks: vec!["out".into()],
+    };
+    let resent = workflow.resend(log, &request, |_, _| true).await;
+    assert_eq!(resent.unwrap().unwrap().0, 1);
+}
+
+#[test]
+fn i4_a_resent_message_has_the_headers_of_its_first_arrival() {
+    for (was_stored, parked_keys) in [(false, 0), (false, 8), (true, 0), (true, 8)] {
+        let (service, mut scenario) = failing_team(parked_keys);
+        scenario.set_option("keep", json!({"for_ms": 3_600_000, "bytes": 1 << 24}));
+        let headers = if was_stored { ["x"] } else { ["y"] };
+        scenario.set_option("stored_headers", json!({"source": headers}));
+        service.fail(|_| None);
+        scenario.run(async |workflow| {
+            until(workflow, || service.state().accepted.len() == 2).await;
+            workflow.drain(Duration::from_secs(10)).await;
+        });
+
+        scenario.set_option("stored_headers", json!({"source": ["x", "y"]}));
+        service.fail(|numbers| (numbers[0] == 0).then_some(Answered));
+        scenario.run_with_log(async |workflow, log| {
+            resend(workflow, log, 0).await;
+            scenario.source.add([message(11, "B").with_key("B")]);
+            sleep(Duration::from_secs(30)).await;
+            workflow.drain(Duration::from_secs(10)).await;
+        });
+
+        scenario.set_option("key_settings", 1);
+        scenario.set_option("source_keys", json!({"source": {"header": "x"}}));
+        let effects = scenario.planned_effects();
+        assert_eq!(effects.contains("all keys"), !was_stored, "{effects}");
+
+        scenario.source.add([message(20, "C").with_key("c")]);
+        let accepted = scenario.run(async |workflow| {
+            sleep(Duration::from_secs(20)).await;
+            service.fail(|_| None);
+            until(workflow, || service.state().accepted.len() == 2).await;
+        });
+        assert_eq!(accepted, if was_stored { [20, 0] } else { [0, 20] });
+    }
+}
+
+#[test]
+fn i16_a_rollback_names_the_messages_that_it_lets_pass() {
+    let (service, mut scenario) = parked_team(&[AS_IS]);
+    set_steps(&mut scenario, &[r#"if .team != "B" { .team = "other" }"#]);
+    assert_eq!(scenario.planned_effects(), "");
+    scenario.source.add([message(20, "C"), message(11, "B")]);
+    let accepted = scenario.run(async |workflow| {
+        until(workflow, || workflow.flows()[0].parked == 3).await;
+        stop(workflow).await;
+    });
+    assert_eq!(accepted, [11]);
+
+    set_steps(&mut scenario, &[AS_IS]);
+    assert!(scenario.planned_effects().contains("earlier edit"));
+    (scenario.source).add([message(21, "C"), message(22, "A")]);
+    let accepted = scenario.run(async |workflow| {
+        until(workflow, || service.state().accepted.len() == 2).await;
+        sleep(Duration::from_secs(5)).await;
+        service.fail(|_| None);
+        until(workflow, || workflow.status().buffered == 0).await;
+    });
+    assert_eq!(accepted, [20, 21, 0, 1, 22]);
 }
 
 #[test]
@@ -249,17 +323,13 @@ fn i4_a_new_key_holds_the_key_of_a_resent_message() {
     scenario.run_with_log(async |workflow, log| {
         until(workflow, || service.state().accepted == [10]).await;
         service.fail(|numbers| [0, 10].contains(&numbers[0]).then_some(Answered));
-        let request = ResendRequest {
-            seqs: (1, 2),
-            contains: None,
-            sinks: vec!["out".into()],
-        };
-        let resent = workflow.resend(log, &request, |_, _| true).await;
-        assert_eq!(resent.unwrap().unwrap().0, 1);
+        resend(workflow, log, 1).await;
         workflow.drain(Duration::from_secs(10)).await;
     });
 
+    assert_eq!(scenario.planned_effects(), "");
     set_key_field(&mut scenario, "city");
+    assert!(scenario.planned_effects().contains("resent or replayed"));
     let by_city = |n, team| message(n, team).with_key(format!("city {team}"));
     scenario.source.add([by_city(11, "B"), by_city(20, "C")]);
     let accepted = scenario.run(async |workflow| {

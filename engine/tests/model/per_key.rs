@@ -10,8 +10,9 @@ use std::{
 
 use hermod_engine::{
     OnOutage, Workflow, WorkflowPlan, WorkflowRunState,
-    internal::{EngineLimits, GatedFormat, allow_formats},
+    internal::{EngineLimits, GatedFormat, ProposedEdit, SavedOrders, allow_formats, plan_edit},
 };
+use hermod_model::resources::EditRequest;
 use hermod_sdk::{
     Message,
     RequestFailure::{Answered, Interrupted, NotSent},
@@ -117,7 +118,7 @@ impl KeyedScenario {
             if let Some(forbidden) = self.forbidden {
                 allow_formats(&engine, |format| format != forbidden);
             }
-            let orders = hermod_engine::internal::SavedOrders {
+            let orders = SavedOrders {
                 backlog_update: Some(self.backlog_update),
                 sinks: Vec::new(),
             };
@@ -131,6 +132,24 @@ impl KeyedScenario {
         let mut state = self.service.state();
         state.in_flight.clear();
         mem::take(&mut state.accepted)
+    }
+
+    /// Returns what the plan for its next start says.
+    pub(super) fn planned_effects(&self) -> String {
+        let log = open_log(self.dir.path());
+        let edit = ProposedEdit {
+            plan: self.plan.clone(),
+            request: &EditRequest::default(),
+            saved: SavedOrders::default(),
+            orphaned: 0,
+            leaves_cluster: false,
+        };
+        let plan =
+            runtime().block_on(async { plan_edit(&limits::engine(&log, self.limits), edit) });
+        log.close().unwrap();
+
+        let effects = plan.unwrap().effects.into_iter();
+        effects.map(|effect| effect.message).collect()
     }
 
     pub(super) async fn completion(&self, workflow: &Workflow) {

@@ -154,6 +154,22 @@ export const updateConnection = (side: Side, id: string, document: JsonObject, e
     }),
   );
 
+/** Returns the plan of a source's edit if the user must confirm it. */
+export async function planToConfirm(id: string, document: JsonObject) {
+  const request = api.POST("/api/sources/{id}/plan", {
+    params: { path: { id }, ...csrfHeader },
+    ...requestBody(document),
+  });
+  try {
+    const plan = await data(request);
+    return plan.refusal || plan.effects.length > 0 || !plan.checked ? plan : undefined;
+  } catch (error) {
+    // During an upgrade, the node may be of a release without this route.
+    if (asProblem(error).isMissing) return undefined;
+    throw error;
+  }
+}
+
 /** Saves an edit. Concurrent tag changes are merged; any other concurrent change is a conflict. */
 export async function saveEdit(
   side: Side,

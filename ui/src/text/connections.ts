@@ -83,6 +83,7 @@ export const connectionText = {
     title: "Detected settings, with the keys that override them:",
     unreadable: "Cannot be read with these settings:",
   },
+  newKeyTitle: (id: string) => `Change the key of ${id}?`,
   saved: "Saved",
   created: "Created",
   dirty: "Unsaved changes",

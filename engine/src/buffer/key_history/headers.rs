@@ -1,9 +1,10 @@
 //! Which headers the sources have stored with the messages of a buffer.
 //!
 //! A header can become the key of waiting messages only if they have it (I13). The register is JSON: the
-//! patterns of each source, by the first sequence number that they applied to.
+//! patterns of each source, by the first sequence number that they applied to. It reaches back before
+//! the backlog, because a resent message has the headers of its first arrival.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::collections::BTreeMap;
 
 use hermod_wal::{Batch, Log};
 
@@ -38,15 +39,11 @@ impl HeaderHistory {
         self.changes.keys().copied()
     }
 
-    /// Applies new settings after a backlog, and forgets those that ended before it.
-    pub(super) fn continue_with(&mut self, headers: &StoredHeaders, backlog: &Range<u64>) {
-        let begun = self.changes.range(..=backlog.start).next_back();
-        let first = begun.map_or(0, |(from, _)| *from);
-        self.changes
-            .retain(|from, _| (first..backlog.end).contains(from));
-
-        if self.headers_at(backlog.end) != headers {
-            self.changes.insert(backlog.end, headers.clone());
+    /// Applies settings from a sequence number on.
+    pub(super) fn change_at(&mut self, seq: u64, headers: &StoredHeaders) {
+        self.changes.retain(|from, _| *from < seq);
+        if self.headers_at(seq) != headers {
+            self.changes.insert(seq, headers.clone());
         }
     }
 

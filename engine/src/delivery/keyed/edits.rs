@@ -15,7 +15,7 @@ use crate::{
     },
     plan::{LaneKey, UnknownKey},
     primitives::stop::StopReason,
-    storage::envelope::ReplayInfo,
+    storage::{envelope::ReplayInfo, resend_mark::ResendMark},
 };
 
 pub(super) struct KeyEdits {
@@ -145,7 +145,9 @@ impl KeyEdits {
         }
 
         let settings = self.history.settings_at(edit);
-        let accepted_with = self.history.accepted_with(input.seq);
+        let mark = input.replay.as_ref().and_then(|_| ResendMark::of(message));
+        let first_arrival = mark.map_or(input.seq, |mark| mark.original);
+        let accepted_with = self.history.accepted_with(input.seq, first_arrival);
         if self.isolates_keys && version.graph.is_step_output(message) {
             return settings.keys_of_output(message, accepted_with);
         }

@@ -114,7 +114,7 @@ impl GraphHistory {
     }
 
     /// Returns the first sequence number of each version.
-    pub(super) fn changes(&self) -> impl Iterator<Item = u64> {
+    pub(crate) fn changes(&self) -> impl Iterator<Item = u64> {
         self.versions.keys().copied()
     }
 

@@ -36,6 +36,8 @@ pub(crate) struct BacklogState {
     pub(crate) leaves_cluster: bool,
     /// I3: no order covers dead letters that are replayed after it.
     pub(crate) has_only_replays: bool,
+    /// No later message has been replayed or resent.
+    pub(crate) replayed_end: u64,
     /// Stateful steps count as sinks.
     pub(crate) sinks: BTreeMap<Text, SinkBacklog>,
     pub(crate) graphs: GraphHistory,
@@ -74,6 +76,7 @@ impl BacklogState {
         state.stream = stream.into();
         state.end = bounds.next.0;
         state.has_only_replays = ReplayBuffer::has_only_replays(scope);
+        state.replayed_end = orphaned::replayed_end(log, scope);
         state.graphs = GraphHistory::read(log, scope)?;
         state.keys = KeyHistory::read(log, scope);
         state.followed_order = stored_number(log, &keys::followed_order(scope)).unwrap_or(0);
@@ -156,11 +159,18 @@ impl BacklogState {
 
     /// Returns whether new settings would give keys that cannot be computed to some messages from `oldest` on.
     pub(super) fn hides_keys(&self, settings: &KeySettings, oldest: u64) -> bool {
-        self.changes_keys(settings) && !self.keys.can_rekey(settings, oldest)
+        self.changes_keys(settings) && !self.keys.can_rekey(settings, oldest, self.replayed_end)
     }
 
     pub(super) fn changes_keys(&self, settings: &KeySettings) -> bool {
         self.keys.settings_at(self.end).fingerprint != settings.fingerprint
+    }
+
+    /// Returns whether an edit has come between the messages that a sink will leave behind.
+    pub(super) fn spans_edits(&self, sink: &Text) -> bool {
+        let backlog = self.sinks.get(sink).filter(|it| it.is_left_behind());
+        let mut edits = self.graphs.changes().chain(self.keys.changes());
+        backlog.is_some_and(|it| edits.any(|from| it.oldest < from && from < self.end))
     }
 
     /// Returns whether a version keeps its messages and dead letters on another server.

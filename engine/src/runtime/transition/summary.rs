@@ -2,16 +2,12 @@
 
 use hermod_model::resources::{ActionEffect, BacklogEffect, EditPlan, EditRequest, RemovedSink};
 
-use super::{BacklogFate, BacklogState, SinkRemoval, Transition};
-use crate::{
-    graph::stateful_kind,
-    plan::{ExecutionPlan, LaneKey},
-};
+use super::{BacklogFate, BacklogState, SinkRemoval, Transition, key_effects};
+use crate::{graph::stateful_kind, plan::ExecutionPlan};
 
 const STATE_WARNING: &str =
     " A message that a stateful step has already taken gets only the new steps after that one.";
 const ROUTING_WARNING: &str = " With the new steps, a message that moves to a sink which has already passed it becomes a dead letter for that sink.";
-const KEY_WARNING: &str = "Waiting messages keep their old keys behind a stateful step, so messages with the new keys may pass them.";
 
 /// What a summary needs besides the transition.
 pub(crate) struct EditCircumstances<'a> {
@@ -50,7 +46,7 @@ impl Transition {
             )
         }));
 
-        effects.extend(keys_behind_state(edit));
+        effects.extend(key_effects::reorderings(self, edit));
 
         // A stopped workflow is not replaced, and `--drop-removed-sinks` may follow its edit.
         let mut obstacle = self.obstacle_to_start(edit);
@@ -62,7 +58,7 @@ impl Transition {
         }
 
         // I13: earlier editions have accepted such an edit, and a rollback must always be possible.
-        let mut hidden_keys = hidden_keys(edit);
+        let mut hidden_keys = key_effects::wait_of_all(edit);
         let is_accepted =
             !edit.plan.options.isolates_keys || !edit.is_running || edit.request.is_rollback;
         if let Some(wait) = hidden_keys.take_if(|_| is_accepted) {
@@ -219,37 +215,6 @@ impl Transition {
             message,
         })
     }
-}
-
-/// Describes the wait of all keys for a backlog whose new keys are unknown (I4).
-fn hidden_keys(edit: &EditCircumstances<'_>) -> Option<String> {
-    edit.plan.sinks.iter().find_map(|sink| {
-        let backlog = edit.state.sinks.get(&sink.id)?;
-        let is_held = backlog.waiting > 0
-            && !backlog.keeps_up
-            && edit.plan.ordering_key(sink).lanes == LaneKey::Key
-            && (edit.state).hides_keys(&edit.plan.options.key_settings, backlog.oldest);
-        is_held.then(|| {
-            format!(
-                "messages that wait for `{}` may lack the source's new key, and all keys would wait for them",
-                sink.id
-            )
-        })
-    })
-}
-
-/// Describes what a new key means for the messages that pass a stateful step (I16).
-fn keys_behind_state(edit: &EditCircumstances<'_>) -> Option<ActionEffect> {
-    let EditCircumstances { plan, state, .. } = edit;
-    let mut sinks = plan.sinks.iter();
-    let is_affected = state.changes_keys(&plan.options.key_settings)
-        && state
-            .sinks
-            .values()
-            .any(|sink| sink.waiting + sink.held > 0)
-        && sinks.clone().any(|sink| stateful_kind(sink.kind).is_some())
-        && sinks.any(|sink| plan.ordering_key(sink).lanes == LaneKey::Key);
-    is_affected.then(|| ActionEffect::of_workflow(KEY_WARNING.to_owned()))
 }
 
 fn describe(removal: &SinkRemoval) -> Option<ActionEffect> {

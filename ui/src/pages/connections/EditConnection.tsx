@@ -5,11 +5,13 @@ import { useState } from "react";
 import {
   connectorQuery,
   OPERATIONS,
+  planToConfirm,
   readConnection,
   saveEdit,
   type LoadedConnection,
   type Side,
 } from "../../api/connections";
+import { NO_ORDERS } from "../../api/previews";
 import { asProblem } from "../../api/problem";
 import { useCan } from "../../app/session";
 import { mergeDocuments } from "../../editor/merge";
@@ -17,10 +19,13 @@ import { useDraft } from "../../forms/drafts";
 import { ThreeWayDiff } from "../../forms/ThreeWayDiff";
 import { member, printExact, scalar, type JsonObject } from "../../format/exact";
 import { ActionButton } from "../../components/Action";
+import { Confirm } from "../../components/Confirm";
 import { Conflict } from "../../components/Conflict";
+import { EditPlanChoices } from "../../components/EditPlanChoices";
 import { Ago } from "../../components/Time";
 import { ServerMessage } from "../../components/ServerMessage";
 import { connectionText as text } from "../../text/connections";
+import { text as base } from "../../text/en";
 import { ConnectionForm } from "./ConnectionForm";
 import { SubmitForm, SaveAndTest, useConnectionTest } from "./SaveAndTest";
 
@@ -42,8 +47,13 @@ export function EditConnection({ side, id, loaded }: { side: Side; id: string; l
     setResetKey((before) => before + 1);
   };
   const save = useMutation({
-    mutationFn: (etag: string) => saveEdit(side, id, { value, base: draft?.base ?? loaded.document, etag }),
-    onSuccess: async () => {
+    mutationFn: async ({ etag, isConfirmed = false }: { etag: string; isConfirmed?: boolean }) => {
+      const plan = side === "sources" && !isConfirmed ? await planToConfirm(id, value) : undefined;
+      if (!plan) await saveEdit(side, id, { value, base: draft?.base ?? loaded.document, etag });
+      return plan;
+    },
+    onSuccess: async (unconfirmed) => {
+      if (unconfirmed) return;
       await done();
       notifications.show({ message: `${text.saved}: ${id}` });
     },
@@ -59,8 +69,8 @@ export function EditConnection({ side, id, loaded }: { side: Side; id: string; l
   const form = useConnectionTest(side, value, save);
   const etag = draft?.etag ?? loaded.etag;
   if (isPending) return null;
-  return (
-    <SubmitForm form={form} operation="update" onSave={() => save.mutate(etag)}>
+  const fields = (
+    <SubmitForm form={form} operation="update" onSave={() => save.mutate({ etag })}>
       <Group gap="xs">
         <Text fw={600}>{connector?.title ?? type}</Text>
         <Text size="sm" c="dimmed">
@@ -87,7 +97,7 @@ export function EditConnection({ side, id, loaded }: { side: Side; id: string; l
             save.reset();
             setDraft({ value: merged.document, base: theirs.data.document, etag: theirs.data.etag });
           }}
-          onKeepMine={() => save.mutate(theirs.data.etag)}
+          onKeepMine={() => save.mutate({ etag: theirs.data.etag })}
           onUseTheirs={() => {
             save.reset();
             void done();
@@ -122,5 +132,23 @@ export function EditConnection({ side, id, loaded }: { side: Side; id: string; l
         )}
       </SaveAndTest>
     </SubmitForm>
+  );
+
+  // The dialog is outside the form, which its submit event would reach too.
+  return (
+    <>
+      {fields}
+      {save.data && (
+        <Confirm
+          title={text.newKeyTitle(id)}
+          submit={base.action.save}
+          blocked={Boolean(save.data.refusal)}
+          onConfirm={() => save.mutate({ ...save.variables, isConfirmed: true })}
+          onClose={save.reset}
+        >
+          <EditPlanChoices plan={save.data} orders={NO_ORDERS} onChange={() => undefined} />
+        </Confirm>
+      )}
+    </>
   );
 }

@@ -133,6 +133,7 @@ impl KeyMoves {
             }
         }
 
+        // I13: the keys of a version that has since been replaced must not tie parked keys together for good.
         let cursor = delivery.progress.cursors()[delivery.index];
         for edit in edits.since(cursor) {
             let earlier = &records[..records.partition_point(|record| record.seq < edit)];
