@@ -205,27 +205,44 @@ pub(crate) async fn create(
     Ok(ApiResponse::created(&view(&context, &request, direction, &entity)).etag(entity.version))
 }
 
+/// Returns the stored source or sink, and the valid document with which a request would replace it.
+async fn prepare_update(
+    context: &ApiContext,
+    request: &mut ApiRequest,
+    direction: ConnectorDirection,
+) -> Result<(RegistryEntity, Map<String, Value>), HttpProblem> {
+    let kind = object_kind(direction);
+    let id = request.id().to_owned();
+    let stored = context.registry.get(kind, &id).await?;
+    let document = request.take_object();
+    ensure_same_id(&document, &id)?;
+
+    let previous = Some(&stored.document);
+    let document = prepare(context, request, direction, &id, document, previous, &[]).await?;
+    let key = ObjectKey::new(kind, id.as_str());
+    dependents::check_change(context, request, &[(&key, &document)], None).await?;
+    Ok((stored, document))
+}
+
+pub(crate) async fn plan_source_update(
+    context: Arc<ApiContext>,
+    mut request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let direction = ConnectorDirection::Source;
+    let (stored, document) = prepare_update(&context, &mut request, direction).await?;
+    let key = ObjectKey::new(ObjectKind::Source, request.id());
+    let plan = source_key::preview(&context, (&key, &document), &stored.document).await?;
+    Ok(ApiResponse::json(&plan))
+}
+
 pub(crate) async fn update(
     context: Arc<ApiContext>,
     mut request: ApiRequest,
     direction: ConnectorDirection,
 ) -> Result<ApiResponse, HttpProblem> {
     let (kind, id) = (object_kind(direction), request.id().to_owned());
-    let stored = context.registry.get(kind, &id).await?;
-    let document = request.take_object();
-    ensure_same_id(&document, &id)?;
-    let document = prepare(
-        &context,
-        &request,
-        direction,
-        &id,
-        document,
-        Some(&stored.document),
-        &[],
-    )
-    .await?;
+    let (stored, document) = prepare_update(&context, &mut request, direction).await?;
     let key = ObjectKey::new(kind, id.as_str());
-    dependents::check_change(&context, &request, &[(&key, &document)], None).await?;
     if kind == ObjectKind::Source {
         source_key::ensure_accepted(&context, (&key, &document), &stored.document).await?;
     }

@@ -48,8 +48,8 @@ use super::{
         ApiRoute, HandlerFuture, MakeSchema, ParameterKind, QueryParameter, SuccessResponse,
         accepted, created, json, route, schema,
     },
-    schema as schemas, session, sessions, setting, short_form, sink_control, source_key, tables,
-    tap, token, trace, two_factor, upload, user, verification, workflow,
+    schema as schemas, session, sessions, setting, short_form, sink_control, tables, tap, token,
+    trace, two_factor, upload, user, verification, workflow,
 };
 use crate::{
     LogLine,
@@ -222,7 +222,7 @@ fn sources() -> Vec<ApiRoute> {
         route(get("/api/sources/{id}"), "getSource", VIEWER, "Returns a source", json::<ConnectionView>(), by!(connection::read, ConnectorDirection::Source)).etag(),
         route(put("/api/sources/{id}"), "updateSource", EDITOR, "Updates a source", json::<ConnectionView>(), by!(connection::update, ConnectorDirection::Source))
             .body::<ConnectionDraft>().if_match().etag().errors(&[409]),
-        route(post("/api/sources/{id}/plan"), "planSourceEdit", EDITOR, "Returns what a source's new key would do to the messages of its workflows, or why it would be refused", json::<EditPlan>(), by!(source_key::preview))
+        route(post("/api/sources/{id}/plan"), "planSourceEdit", EDITOR, "Returns what a source's new key would do to the messages of its workflows, or why it would be refused", json::<EditPlan>(), by!(connection::plan_source_update))
             .body::<ConnectionDraft>(),
         route(delete("/api/sources/{id}"), "deleteSource", EDITOR, "Deletes a source that no workflow uses", NO_CONTENT, by!(connection::delete, ConnectorDirection::Source))
             .if_match().errors(&[409]),

@@ -1,46 +1,23 @@
 //! Plans a change of a source's key, which is an edit of each workflow that uses the source (I16).
 
-use std::sync::Arc;
-
 use hermod_engine::internal::{Edition, have_same_key};
 use hermod_model::resources::{ActionEffect, EditPlan, EditRequest};
-use hermod_storage::{ObjectKey, ObjectKind};
 use serde_json::{Map, Value};
 
 use super::{
-    connection::{ensure_same_id, prepare},
     context::ApiContext,
-    dependents::{ChangedConnection, bundle_with, check_change},
+    dependents::{ChangedConnection, bundle_with},
     error::conflict,
-    request::{ApiRequest, ApiResponse},
 };
-use crate::{http::problem::HttpProblem, platform::ConnectorDirection};
+use crate::http::problem::HttpProblem;
 
 /// Returns what saving a source would do.
-pub(crate) async fn preview(
-    context: Arc<ApiContext>,
-    mut request: ApiRequest,
-) -> Result<ApiResponse, HttpProblem> {
-    let id = request.id().to_owned();
-    let stored = context.registry.get(ObjectKind::Source, &id).await?;
-    let document = request.take_object();
-    ensure_same_id(&document, &id)?;
-    let document = prepare(
-        &context,
-        &request,
-        ConnectorDirection::Source,
-        &id,
-        document,
-        Some(&stored.document),
-        &[],
-    )
-    .await?;
-
-    let key = ObjectKey::new(ObjectKind::Source, id.as_str());
-    let change = (&key, &document);
-    check_change(&context, &request, &[change], None).await?;
-    let plan = plan(&context, change, &stored.document, |_| true).await?;
-    Ok(ApiResponse::json(&plan))
+pub(super) async fn preview(
+    context: &ApiContext,
+    change: ChangedConnection<'_>,
+    stored: &Map<String, Value>,
+) -> Result<EditPlan, HttpProblem> {
+    plan(context, change, stored, |_| true).await
 }
 
 /// Rejects a new key if the plan of a workflow refuses it (I13).

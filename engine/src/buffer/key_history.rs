@@ -74,11 +74,18 @@ impl KeyHistory {
         }
     }
 
-    /// Returns whether new settings can be applied to all messages from `oldest` on.
+    /// Returns whether other settings can be applied to all messages of a range.
     /// Those below `resent_until` may first have arrived at any earlier time.
-    pub(crate) fn can_rekey(&self, settings: &KeySettings, oldest: u64, resent_until: u64) -> bool {
+    pub(crate) fn can_rekey(
+        &self,
+        settings: &KeySettings,
+        seqs: Range<u64>,
+        resent_until: u64,
+    ) -> bool {
         let changes = self.changes().chain(self.headers.changes());
-        let mut starts = changes.filter(|from| *from > oldest).chain([oldest]);
+        let mut starts = changes
+            .filter(|from| seqs.contains(from))
+            .chain([seqs.start]);
         starts.all(|seq| {
             let earlier = self.headers.changes().chain([0]);
             let mut arrivals =

@@ -284,11 +284,20 @@ fn i4_a_resent_message_has_the_headers_of_its_first_arrival() {
         assert_eq!(effects.contains("all keys"), !was_stored, "{effects}");
 
         scenario.source.add([message(20, "C").with_key("c")]);
-        let accepted = scenario.run(async |workflow| {
+        let mut accepted = scenario.run(async |workflow| {
+            sleep(Duration::from_secs(20)).await;
+            workflow.drain(Duration::from_secs(10)).await;
+        });
+
+        set_key_field(&mut scenario, "team");
+        let effects = scenario.planned_effects();
+        assert_eq!(effects.contains("go on waiting"), !was_stored, "{effects}");
+
+        accepted.extend(scenario.run(async |workflow| {
             sleep(Duration::from_secs(20)).await;
             service.fail(|_| None);
-            until(workflow, || service.state().accepted.len() == 2).await;
-        });
+            until(workflow, || workflow.status().buffered == 0).await;
+        }));
         assert_eq!(accepted, if was_stored { [20, 0] } else { [0, 20] });
     }
 }

@@ -159,7 +159,17 @@ impl BacklogState {
 
     /// Returns whether new settings would give keys that cannot be computed to some messages from `oldest` on.
     pub(super) fn hides_keys(&self, settings: &KeySettings, oldest: u64) -> bool {
-        self.changes_keys(settings) && !self.keys.can_rekey(settings, oldest, self.replayed_end)
+        self.changes_keys(settings)
+            && !self
+                .keys
+                .can_rekey(settings, oldest..u64::MAX, self.replayed_end)
+    }
+
+    /// Like [`Self::hides_keys`], for the earlier edits that have accepted messages.
+    pub(super) fn has_hidden_keys(&self, oldest: u64) -> bool {
+        let keys = &self.keys;
+        let mut edits = (keys.changes()).filter(|from| oldest < *from && *from < self.end);
+        edits.any(|from| !keys.can_rekey(keys.settings_at(from), oldest..from, self.replayed_end))
     }
 
     pub(super) fn changes_keys(&self, settings: &KeySettings) -> bool {

@@ -46,7 +46,7 @@ impl Transition {
             )
         }));
 
-        effects.extend(key_effects::reorderings(self, edit));
+        effects.extend(key_effects::warnings(self, edit));
 
         // A stopped workflow is not replaced, and `--drop-removed-sinks` may follow its edit.
         let mut obstacle = self.obstacle_to_start(edit);
@@ -66,7 +66,7 @@ impl Transition {
         }
         let hidden_keys = hidden_keys.map(|wait| {
             format!(
-                "the {wait}. Let them be delivered first, or stop the workflow to save it anyway"
+                "the {wait}. Let them be delivered first, or stop the workflow and save it once it has stopped"
             )
         });
 
