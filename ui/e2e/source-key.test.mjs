@@ -33,7 +33,8 @@ test("saves a source's new key only once its plan is confirmed", async () => {
   await waitForStatus(page, "orders", (status) => status.sinks.length === 1);
   await postWebhook(node, "orders", [JSON.stringify({ customer: "a", shop: "b" })]);
   await openPage(page, "/sources/hook");
-  await page.locator('[id$="/config/key_field"]').fill("shop");
+  await page.getByText(/^Advanced/).click();
+  await page.locator('[id="/config/key_field"]').fill("shop");
 
   const dialog = page.getByRole("dialog");
   await button("Save").click();
