@@ -22,6 +22,7 @@ mod references;
 mod run;
 mod service;
 mod sink;
+mod source_keys;
 mod stateful;
 mod stateless;
 mod waits;
